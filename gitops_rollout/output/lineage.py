@@ -10,8 +10,9 @@ from functools import cached_property, lru_cache
 
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.policy.weakening import find_weakenings
+from gitops_rollout.api.policy.weakening import align_defaults, find_weakenings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.render.workload import copy_path
 from gitops_rollout.output.workload_folder import MAX_FOLDER_VERSIONS, WorkloadLocation
@@ -74,8 +75,10 @@ class Lineage:
         raw = location.repository.read(self.head, f"{location.folder}/{path}") if self.head else None
         return load_single_or_none(raw or b"")
 
-    def earlier_policies(self, planned: State | None = None) -> list[Policy]:
-        """Return every policy in force since the last completed rollout began, the oldest first.
+    def earlier_policies(
+        self, new: Policy, derived: Derivation | None, planned: State | None = None
+    ) -> list[Policy]:
+        """Return the policies to compare `new` with: all since the last completed rollout began, in order.
 
         An aborted rollout and a return to a former stable do not count as completed: a weaker policy must not
         become the baseline through them. `planned` is a state that this pass is about to publish.
@@ -98,15 +101,19 @@ class Lineage:
                 completed_attempt = state.attempt
             if completed_attempt not in (None, state.attempt):
                 break
-            if state.accepted.parsed_policy not in policies:
-                policies.insert(0, state.accepted.parsed_policy)
+            policy = align_defaults(state.accepted.parsed_policy, state.accepted.derived, new, derived)
+            if policy not in policies:
+                policies.insert(0, policy)
             newer_state = state
         return policies
 
     def weakenings(self, current: State) -> tuple[str, ...]:
         """Describe how the policy of `current` is weaker than those since the last rollout."""
         counts = self.location.kind.counts(current.accepted.controls)
-        return find_weakenings(self.earlier_policies(current), current.accepted.parsed_policy, counts)
+        policy = current.accepted.parsed_policy
+        return find_weakenings(
+            self.earlier_policies(policy, current.accepted.derived, current), policy, counts
+        )
 
 
 @lru_cache(maxsize=1024)

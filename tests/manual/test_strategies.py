@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.manual.rollout_pages import block, code_spans, example, problem_codes, revision_rollout, table
+from tests.manual.rollout_pages import code_spans, example, problem_codes, revision_rollout, table
 from tests.reconcile.support.deployments import deployment, dump
 
 PAGE = "start/strategies.md"
@@ -36,16 +36,16 @@ def test_row_matches_validation(row, kthena, tmp_path):
 
     chosen = {"strategy": code_spans(strategy)[0]}
     gateway = {"parentRefs": [{"name": "edge"}], "backend": "Service", "targetPort": 8000}
-    assert validate(**chosen) == (["STEPS_NOT_KEPT"] if steps == "one" else [])
+    refusal = "POLICY_INVALID" if chosen["strategy"] == "Whole" else "STEPS_NOT_KEPT"
+    assert validate(**chosen) == ([refusal] if steps == "one" else [])
     if "your own" in traffic:
         assert validate(**chosen, route=[]) == ["LAST_PODS_SELECTED"]
     assert ("POLICY_INVALID" in validate(**chosen, gateway=gateway)) == (traffic == "no")
 
 
-def test_parallel_policy_keeps_its_steps_on_the_default_kthena(tmp_path):
+def test_steps_without_a_strategy_are_kept_on_the_default_kthena(tmp_path):
     files = {
         "chat.yaml": example("05/chat.yaml"),
-        "policy.yaml": block(PAGE, "RolloutPolicy"),
-        "rollout.yaml": revision_rollout("ms/chat", policyRef="canary"),
+        "rollout.yaml": revision_rollout("ms/chat", steps=[1, "50%", "100%"]),
     }
     assert problem_codes(tmp_path, files) == []

@@ -16,6 +16,7 @@ _PLANNER = (
     "upgrade",
     "corpus",
     "stories",
+    "defaults",
 )
 # `tests/` mirrors the package. These folders test a package too.
 _OTHER_FOLDERS = {
@@ -43,6 +44,7 @@ _OTHER_FOLDERS = {
     "service/pipeline": ("reconcile", "stories"),
     "setup": ("takeover", "manual", "cli"),
     "source": ("config_maps", "takeover"),
+    "source/derivation": ("defaults", "setup", "manual", "upgrade"),
     "source/passthrough": ("reconcile", "commits"),
     "source/survey": ("setup", "cli"),
     "workloads": ("planner", "preview/simulate", "config_maps", "commits", "cases", "golden", "upgrade"),

@@ -11,7 +11,7 @@ from gitops_rollout.setup.init.editor_support import POLICY, SETTINGS, read_sche
 from manifests.generate import render_json_files
 from tests.cli.shell import run
 from tests.project.checkout import ROOT, checkout_files, read_yaml_documents
-from tests.setup.specs import serving
+from tests.setup.specs import GRAPH, serving
 
 
 def errors(schema, document):
@@ -36,7 +36,7 @@ def test_every_setting_has_a_description():
 
 @pytest.mark.parametrize("ignored", ["", "*.json"])
 def test_the_files_of_init_name_a_schema_that_accepts_them(user, ignored):
-    user.has({"specs/team/chat.yaml": serving(), ".gitignore": ignored})
+    user.has({"specs/team/chat.yaml": GRAPH, ".gitignore": ignored})
     user("init", "--commit", "--gateway", "gateways/edge")
     for file in map(Path, ("gitops-rollout.yaml", "specs/team/chat-rollout.yaml")):
         link = file.read_text().splitlines()[0].removeprefix("# yaml-language-server: $schema=")

@@ -20,8 +20,9 @@ from typing import Any
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
+from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.fields import Fields, Ranking, Weaker, reorder
-from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, Policy, Step
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, POLICY_FIELDS, TIMEOUT_FIELDS, Policy, Step
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.policy.soak import format_soak
 from gitops_rollout.api.policy.steps import Share
@@ -54,6 +55,21 @@ def find_weakenings(earlier: Iterable[Policy], new: Policy, counts: Thresholds) 
         for phrase in (*_compare_steps(old, new, replicas), *_compare_fields(_REPORTED_FIELDS, old, new))
     )
     return tuple(dict.fromkeys(phrases))
+
+
+def align_defaults(old: Policy, stored: Derivation | None, new: Policy, derived: Derivation | None) -> Policy:
+    """Give `old` the values of `new` where both leave a field out: nobody has weakened those."""
+    if derived is None:
+        return old
+    was_derived = stored.fields if stored is not None else {}
+    if "capacity" in derived.fields and (
+        "capacity" in was_derived or old.capacity == BUILT_IN_POLICY.capacity
+    ):
+        old = copy.replace(old, capacity=new.capacity)
+    had_no_defaults = not (stored and stored.complete) and old.steps == BUILT_IN_POLICY.steps
+    if "gate" in derived.fields and (had_no_defaults or (stored and stored.basis == derived.basis)):
+        old = copy.replace(old, steps=new.steps)
+    return old
 
 
 def _compare_steps(old: Policy, new: Policy, replicas: int) -> Iterator[str]:

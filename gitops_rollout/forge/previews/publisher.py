@@ -23,7 +23,7 @@ from gitops_rollout.api.errors import (
     RemoteUnavailable,
 )
 from gitops_rollout.api.impact import Verdict
-from gitops_rollout.api.policy.weakening import find_weakenings
+from gitops_rollout.api.policy.weakening import align_defaults, find_weakenings
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.settings.settings import Pipeline
@@ -235,8 +235,10 @@ class PreviewPublisher:
             )
             # Compare with the source's current policy. Add those in force since the last completed rollout
             # began if a rollout is about to start, and use only those if the current one is invalid.
-            earlier = lineage.earlier_policies() if key in rolling or old.problems else []
-            earlier += [] if old.problems else [old.policy]
+            needs_history = key in rolling or old.problems
+            earlier = lineage.earlier_policies(new.policy, new.derivation) if needs_history else []
+            if not old.problems:
+                earlier.append(align_defaults(old.policy, old.derivation, new.policy, new.derivation))
             if phrases := find_weakenings(earlier, new.policy, kind.counts(after.source.specs[key].controls)):
                 yield key, phrases
 

@@ -26,7 +26,7 @@ from gitops_rollout.workloads.protocol import Kind
 STEPS_COLLAPSE_MESSAGE = "its steps become one gate, `all`: {}"
 
 NO_AFFINITY_MESSAGE = (
-    "under strategy Whole, the default, the operator updates the graph itself, and one request may reach "
+    "under strategy Whole, the operator updates the graph itself, and one request may reach "
     "pods of both revisions. Write strategy: Parallel"
 )
 

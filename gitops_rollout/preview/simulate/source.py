@@ -96,7 +96,8 @@ class SourceState:
         return build_desired_state(self.parsed, _PIPELINE, self.parsed.specs, {})
 
     def _with_spec(self, desired: Desired) -> Desired:
-        return replace(desired, spec=self.desired.spec)
+        own = self.desired
+        return replace(desired, spec=own.spec, holds=own.holds, freezes=own.freezes)
 
     def __str__(self) -> str:
         name = self.name if self.replicas is None else f"{self.name} with {plural(self.replicas, 'replica')}"

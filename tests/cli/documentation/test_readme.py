@@ -59,6 +59,7 @@ def test_policy_stops_changed_answers_with_the_quoted_pull_request(tmp_path, mon
 
     request = render_pull_request(GateBranch("", "", parse_gate_metadata(message), message), 0)
     written = [f"**{request.title}**", *request.body.splitlines()]
+    assert "weakened" not in request.body
     quoted = [line.removeprefix("> ") for line in README.splitlines() if line.startswith("> ")]
     assert quoted
     assert [line for line in written if line in quoted] == quoted, "\n".join(written)

@@ -217,7 +217,7 @@ def test_route_is_limited_to_half_of_the_apis_rules(rules: int, fits: bool) -> N
 LABEL = "{revisionLabel: {key: a, value: b}}"
 STEP = "steps: [{replicas: 100%, traffic: "
 UNPARSABLE = [
-    (f"route: [], adopt: {LABEL}", "adopt", "POLICY_INVALID", "without route or gateway"),
+    (f"route: []\nadopt: {LABEL}", "adopt", "POLICY_INVALID", "without route or gateway"),
     ("gateway: {parentRefs: []}", "gateway.parentRefs", "POLICY_INVALID", "at least 1"),
     ("gateway: {parentRefs: [edge]}", "gateway.parentRefs[0]", "POLICY_INVALID", "a mapping"),
     ("gateway: {parentRef: []}", "gateway.parentRef", "UNKNOWN_FIELD", "parentRefs"),

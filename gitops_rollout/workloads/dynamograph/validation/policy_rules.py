@@ -150,15 +150,12 @@ def _check_whole(policy: Policy) -> Iterator[Problem]:
     """Reject routes, router policies and several steps, which a graph that rolls as a whole cannot use."""
     gateway = policy.gateway
     if gateway is not None:
-        message = "strategy Whole, the default, cannot split traffic; write strategy: Parallel"
+        message = "strategy Whole cannot split traffic; write strategy: Parallel"
         yield _invalid("route" if gateway.replaces else "gateway", message)
     # Without an explicit strategy, the steps may come from a policy shared by many workloads. They then
     # collapse into the graph's single gate.
     if policy.strategy is not None and len(policy.steps) > 1:
-        message = (
-            "strategy Whole, the default, updates the graph in one step; write one step, or strategy: "
-            "Parallel"
-        )
+        message = "strategy Whole updates the graph in one step; write one step, or strategy: Parallel"
         yield _invalid("steps", message)
     if policy.router_policy.managed:
         message = (

@@ -148,7 +148,7 @@ def warn_holds_whole_graph(graph: GraphManifest) -> Iterator[Problem]:
         for field in ("partition", "paused"):
             if entry.get(field):
                 message = (
-                    "under strategy Whole, the default, this holds the whole graph: no gate opens until you "
+                    "under strategy Whole, this holds the whole graph: no gate opens until you "
                     "remove it. Strategy Parallel holds only this component"
                 )
                 yield problem(f"{path}.{field}", "HOLDS_WHOLE_GRAPH", message)
@@ -159,7 +159,7 @@ def warn_affinity_not_kept(graph: GraphManifest) -> Iterator[Problem]:
     for path, group in _entries(graph, "releaseGroups"):
         if group.get("revisionAffinity") == "required":
             message = (
-                "under strategy Whole, the default, the operator updates the graph itself, and one request "
+                "under strategy Whole, the operator updates the graph itself, and one request "
                 "may reach pods of both revisions. Write strategy: Parallel"
             )
             yield problem(f"{path}.revisionAffinity", "AFFINITY_NOT_KEPT", message)
