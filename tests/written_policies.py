@@ -17,7 +17,9 @@ DERIVING = tuple(f"tests/{name}" for name in _FOLDERS)
 
 @contextmanager
 def nothing_derived() -> Iterator[None]:
-    from gitops_rollout.source.derivation import between_offers, derive  # noqa: PLC0415  # slow to import
+    # `init` always derives, so it must not bind the replacement by a first import inside this block.
+    import gitops_rollout.setup.planner  # noqa: F401, PLC0415  # slow to import
+    from gitops_rollout.source.derivation import between_offers, derive  # noqa: PLC0415
     from gitops_rollout.source.derivation.canary import Canary  # noqa: PLC0415
 
     def merge_only(subject, **_options):
