@@ -583,7 +583,10 @@ class _Planner:
         declined = [key for key in servers if not chosen[key].is_usable]
         for key in declined:
             self._pass_through(source.specs.file(key), key, _explain_declined(pipeline, chosen.pop(key)))
-        canaries = {key: advice.describe_canary(each.subject, each.derived) for key, each in chosen.items()}
+        canaries = {
+            key: advice.describe_canary(each.subject, each.derived, is_remote=self._is_remote(fields))
+            for key, each in chosen.items()
+        }
         fields, shared, written = self._write_choices(fields, source, chosen, canaries)
         for key in sorted(source.specs.keys() - declined):
             live = describe_live(source.kinds[key.kind], source.specs[key], cluster)

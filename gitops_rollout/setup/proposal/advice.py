@@ -3,9 +3,9 @@
 import copy
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, field, fields, replace
 
-from gitops_rollout.api.json_values import mapping
+from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, GateMode, Policy
 from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
 from gitops_rollout.api.workload import WorkloadKey
@@ -55,14 +55,16 @@ class ProposedCanary(Canary):
     mixes_revisions: bool = False
     """Whether prefill and decode of different revisions could serve one request."""
     probed_ports: frozenset[int] = frozenset()
+    derived: Object = field(default_factory=dict)
+    """The fields of its policy that no document has."""
 
 
-def describe_canary(subject: Subject, derived: DerivedPolicy) -> ProposedCanary:
+def describe_canary(subject: Subject, derived: DerivedPolicy, *, is_remote: bool) -> ProposedCanary:
     canary, policy, spec = derived.canary, derived.merged.policy, subject.spec
     endpoints = role_endpoints(subject.parallel_kind, spec.text, subject.key.name).values()
     mixed = _find_mixed_pairs(subject, policy)
     proposed = ProposedCanary(
-        **{field.name: getattr(canary, field.name) for field in fields(canary)},
+        **{member.name: getattr(canary, member.name) for member in fields(canary)},
         is_autoscaled=subject.is_autoscaled,
         is_planned=bool(subject.planned),
         has_cluster_proof=subject.has_cluster_proof,
@@ -73,9 +75,11 @@ def describe_canary(subject: Subject, derived: DerivedPolicy) -> ProposedCanary:
         and any(each.service for each in endpoints),
         mixes_revisions=bool(mixed),
         probed_ports=probe.probed_ports(subject.kind, spec, policy),
+        derived=derived.merged.derivation.fields if derived.merged.derivation else {},
     )
     notes = (
         *canary.notes,
+        *_advise_on_checks(subject, canary, is_remote=is_remote),
         *_advise_on_setup(subject, canary),
         *_advise_on_neighbours(subject, canary, policy),
         *_advise_on_stops(subject, canary, policy),
@@ -85,12 +89,19 @@ def describe_canary(subject: Subject, derived: DerivedPolicy) -> ProposedCanary:
     return _with_merges(subject, replace(proposed, notes=notes), policy)
 
 
-def _advise_on_setup(subject: Subject, canary: Canary) -> Iterator[str]:
-    kind, spec = subject.kind, subject.spec
+def _advise_on_checks(subject: Subject, canary: Canary, *, is_remote: bool) -> Iterator[str]:
+    spec = subject.spec
     if subject.observes and not subject.source.has_metrics:
         yield "Without --prometheus, only the probe and the pods' health can stop a bad revision."
     if canary.has_probe:
-        yield from (*probe.advise_on_key(spec), *probe.advise_on_adapters(spec))
+        yield from probe.advise_on_key(spec, is_remote=is_remote)
+        yield from (*probe.advise_on_tls(spec), *probe.advise_on_adapters(spec))
+
+
+def _advise_on_setup(subject: Subject, canary: Canary) -> Iterator[str]:
+    kind, spec = subject.kind, subject.spec
+    if subject.wishes.accepts_downtime and canary.is_parallel and not canary.capacity.accepts_downtime:
+        yield "No downtime: it is only for a fixed single replica without a spare GPU."
     if subject.is_autoscaled and not subject.autoscalers and not subject.lacks_count:
         yield "Its replicas are set in the cluster, so the count in Git is not published."
     if subject.autoscalers and not subject.observes:

@@ -88,6 +88,7 @@ class WorkloadProposal:
             "kind": self.key.kind,
             "name": self.key.name,
             "file": self.file or None,
+            "derived": canary.derived,
             "canary": bool(canary.steps),
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
