@@ -24,7 +24,14 @@ def describe_subject(source: Source, key: WorkloadKey, default: str | None, stat
         return Subject(source, key, default)
     accepted = state.accepted
     route = None if is_route_unused(state) else accepted.parsed_policy.gateway
-    return Subject(source, key, default, earlier=accepted.derived, accepted_route=route)
+    return Subject(
+        source,
+        key,
+        default,
+        earlier=accepted.derived,
+        accepted_route=route,
+        has_rolled_out=bool(state.stables),
+    )
 
 
 def is_route_unused(state: State) -> bool:

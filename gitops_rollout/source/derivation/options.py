@@ -67,15 +67,26 @@ def _list_strategies(subject: Subject) -> list[Strategy | None]:
     kind, spec = subject.kind, subject.spec
     if "strategy" in subject.written:
         return [subject.written["strategy"]]
+    if subject.parallel_kind.parallel is None:
+        return [None]
     if kind.needs_opt_in or not kind.splits:
         return [Strategy.PARALLEL]
     has_one = not subject.is_autoscaled and max(kind.counts(spec.controls).values(), default=0) == 1
     if has_one or kind.guarantees(spec.controls).single_step_reason or deletion_labels(spec.text):
         return [Strategy.PARALLEL]
     # Parallel would restart all roles, although the manifest asks to update each by itself.
-    return (
-        [None] if _updates_roles(subject) and "capacity" not in subject.written else [None, Strategy.PARALLEL]
-    )
+    if _updates_roles(subject) and "capacity" not in subject.written:
+        return [None]
+    return [Strategy.PARALLEL] if _lacks_label_for_route(subject) else [None, Strategy.PARALLEL]
+
+
+def _lacks_label_for_route(subject: Subject) -> bool:
+    """Return whether a written route cannot tell the adopted pods from their successors in one object."""
+    routing = find_written_routing(subject)
+    if routing is None or routing.adopt is not None or subject.observes or not subject.has_settings:
+        return False
+    # Later pods have a label, but a workload that has been renamed keeps its strategy.
+    return not subject.has_rolled_out or subject.earlier_fields.get("strategy") == Strategy.PARALLEL
 
 
 def _updates_roles(subject: Subject) -> bool:

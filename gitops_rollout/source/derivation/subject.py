@@ -54,6 +54,8 @@ class Subject:
     earlier: Derivation | None = None
     """The result that is stored with the accepted policy."""
     accepted_route: Gateway | None = None
+    has_rolled_out: bool = False
+    """Whether another revision than the adopted one has become stable."""
     starts_rollout: bool = True
     """If not, no further route is taken over, and the capacity stays as it is."""
 
@@ -92,6 +94,11 @@ class Subject:
         return bool(is_unattended or is_scaled or written.get("deletion") is Deletion.AUTOMATIC)
 
     @property
+    def has_settings(self) -> bool:
+        """Whether the pipeline's settings are known. `validate` and `diff` may run without them."""
+        return self.source.has_metrics is not None
+
+    @property
     def observes(self) -> bool:
         return self.source.defaults_to_cluster_proof or self.has_cluster_proof
 
@@ -118,7 +125,7 @@ class Subject:
             return True
         if not self.lacks_count:
             return False
-        is_blind = not self.has_cluster_proof and self.source.has_metrics is not None
+        is_blind = not self.has_cluster_proof and self.has_settings
         was_scaled = self.earlier_fields.get("replicasFrom") == ReplicasFrom.CLUSTER
         return (is_blind and self.starts_rollout) or was_scaled or self.key in self.cluster.scaled
 
