@@ -4,6 +4,7 @@ import pytest
 
 from tests.cli.shell import BIN
 from tests.programs import program as find_program
+from tests.servers import canned_http
 from tests.setup.user import User
 
 
@@ -17,6 +18,15 @@ def user(tmp_path, monkeypatch):
     user = User(tmp_path)
     monkeypatch.chdir(user.checkout)
     return user
+
+
+@pytest.fixture
+def with_metrics():
+    """The options of `init` for a Prometheus without any series. Presets are derived only if there is one."""
+    with canned_http.serve() as server:
+        empty = b'{"status": "success", "data": {"resultType": "vector", "result": []}}'
+        server.reply = canned_http.Reply(body=empty)
+        yield "--prometheus", server.url
 
 
 @pytest.fixture

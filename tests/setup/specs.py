@@ -1,8 +1,11 @@
 """Manifests for the tests of `init`."""
 
+import yaml
+
 from tests.journeys.cases import GRAPH
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving as bare_serving
+from tests.setup.manifests import deployment
 
 GRAPH = GRAPH.replace("replicas: 4", "replicas: 2")
 ROUTER = ROOT / "examples/12-kthena-router/specs"
@@ -29,6 +32,11 @@ def serving(name="chat", image="vllm:1", replicas=4):
         bare_serving(name, image, replicas=replicas)
         + "            resources: {limits: {nvidia.com/gpu: 1}}\n"
     )
+
+
+def model_server(name="chat"):
+    """Return a Deployment of vLLM. Unlike a ModelServing, it always gets a policy file."""
+    return yaml.safe_dump(deployment(name, replicas=4))
 
 
 def http_route(*backends):

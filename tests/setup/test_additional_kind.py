@@ -16,6 +16,7 @@ from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import policy
 from tests.workloads import leader_worker_set as example
 from tests.workloads.registration import registered
+from tests.written_policies import nothing_derived
 
 pytestmark = pytest.mark.slow
 
@@ -43,10 +44,10 @@ def open_gates(repository):
 
 
 @pytest.mark.parametrize(("kind", "gates"), [(EXAMPLE, 4), (CORE_ONLY, 2)])
-def test_init_proposes_a_policy_that_rolls_out(user, kind, gates):
+def test_init_proposes_a_policy_that_rolls_out(user, with_metrics, kind, gates):
     user.has({"specs/chat.yaml": SPEC})
     with registered(kind):
-        (workload,) = user.init()["workloads"]
+        (workload,) = user.init(*with_metrics)["workloads"]
         assert "kthena" not in user.pipelines[0]
         assert workload["engine"] == ("VLLM" if kind is EXAMPLE else None)
         assert "graph" not in " ".join(workload["notes"])
@@ -111,6 +112,7 @@ def run_controller(world, workers_ready=True):
     world.settle()
 
 
+@nothing_derived()  # its pods have no engine that could answer the probe
 def test_each_step_waits_until_every_pod_of_its_groups_is_ready(tmp_path):
     with registered(EXAMPLE):
         world = ObservedWorld(tmp_path)

@@ -40,11 +40,31 @@ def test_each_run_fits_the_stated_gpus(user, kind):
         assert codes == (["ROOM_UNSEEN"] if capacity else [])
 
 
+def single_replica_that_surges(kind):
+    """Return a manifest whose own strategy starts the new replica first. Kthena's default does not."""
+    value = workload(kind, 1)
+    if kind == "ModelServing":
+        limits = {"maxSurge": 1, "maxUnavailable": 0}
+        value["spec"]["rolloutStrategy"] = {
+            "type": "ServingGroupRollingUpdate",
+            "rollingUpdateConfiguration": limits,
+        }
+    return yaml.dump(value)
+
+
+def test_single_replica_stops_first_if_its_own_strategy_does(user):
+    user.has({"specs/chat.yaml": yaml.dump(workload("ModelServing", 1))})
+    assert "stops first, with downtime" in user("init", *ROUTE, "--spare-gpus", "0", "--dry-run").out
+    (proposed,) = user.init(*ROUTE, "--spare-gpus", "0", "--no-accept-downtime")["workloads"]
+    assert (proposed["lacksRoom"], user.policy(proposed)["capacity"]) == (True, {})
+
+
 @pytest.mark.parametrize("kind", KINDS)
 def test_downtime_is_only_suggested_without_consent(user, kind):
-    user.has({"specs/chat.yaml": yaml.dump(workload(kind, 1))})
-    assert "NO ROOM" in user("init", *ROUTE, "--spare-gpus", "0", "--dry-run").out
-    (proposed,) = user.init(*ROUTE, "--spare-gpus", "0")["workloads"]
+    user.has({"specs/chat.yaml": single_replica_that_surges(kind)})
+    options = (*ROUTE, "--kthena", "v1.1", "--spare-gpus", "0")
+    assert "NO ROOM" in user("init", *options, "--dry-run").out
+    (proposed,) = user.init(*options)["workloads"]
     assert "capacity" not in user.policy(proposed)
     assert "capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}" in str(proposed["notes"])
 
@@ -53,7 +73,7 @@ def test_downtime_is_only_suggested_without_consent(user, kind):
 def test_accepted_downtime_is_written_only_where_no_gpu_is_spare(user, kind):
     user.has({"specs/chat.yaml": yaml.dump(workload(kind, 1))})
     (proposed,) = user.init(*ROUTE, "--accept-downtime", "--spare-gpus", "9")["workloads"]
-    assert "capacity" not in user.policy(proposed)
+    assert user.policy(proposed).get("capacity", {}) == {}
     assert "No downtime" in str(proposed["notes"])
 
     (proposed,) = user.init("--spare-gpus", "0")["workloads"]
@@ -63,7 +83,7 @@ def test_accepted_downtime_is_written_only_where_no_gpu_is_spare(user, kind):
 
 @pytest.mark.parametrize(("answer", "is_written"), [(b"y\n", True), (b"\n", False)])
 def test_terminal_is_asked_about_downtime(user, answer, is_written):
-    user.has({"specs/chat.yaml": yaml.dump(workload("ModelServing", 1))})
+    user.has({"specs/chat.yaml": single_replica_that_surges("DynamoGraphDeployment")})
     keyboard, terminal = os.openpty()
     os.write(keyboard, answer)
     command = [sys.executable, "-m", "gitops_rollout", "init", *ROUTE, "--spare-gpus", "0"]
@@ -72,7 +92,7 @@ def test_terminal_is_asked_about_downtime(user, answer, is_written):
         while os.read(keyboard, 4096):
             pass
     os.close(keyboard)
-    assert ("capacity" in user.policy({"file": "specs/chat-rollout.yaml"})) == is_written
+    assert ("capacity" in user.written_policy({"file": "specs/chat-rollout.yaml"})) == is_written
 
 
 def node(gpus, name="gpu-1", **spec):
@@ -180,7 +200,7 @@ def test_free_gpus_are_read_from_the_cluster(server, user, namespace):
         for path, body in (("nodes", node(3, namespace)), (f"namespaces/{namespace}/pods", other)):
             assert server.ask("POST", f"/api/v1/{path}", body).status == 201
             stack.callback(server.ask, "DELETE", f"/api/v1/{path}/{namespace}?gracePeriodSeconds=0")
-        (proposed,) = user.init(*ROUTE, "--kubeconfig", "../kubeconfig")["workloads"]
+        (proposed,) = user.init(*ROUTE, "--kubeconfig", "../kubeconfig", "--kthena", "v1.0")["workloads"]
     assert user.policy(proposed)["capacity"] == {"maxSurge": 1}
     assert "1 free GPU on 1 usable node" in str(proposed["notes"])
     assert f"fixed to node {namespace}" in str(proposed["notes"])
@@ -211,8 +231,8 @@ def test_only_the_readable_limits_count(server, user, namespace, readable):
         (user.folder / "kubeconfig").write_text(json.dumps(kubeconfig))
         proposal = user.init(*ROUTE, "--kubeconfig", "../kubeconfig", "--context", "test")
     is_known = "resourcequotas" in readable  # nodes alone do not show which GPUs are in use
-    assert proposal["workloads"][0]["capacity"] == ({"maxSurge": 1} if is_known else {})
-    assert ("--spare-gpus" in str(proposal["assumed"])) is not is_known
+    assert proposal["workloads"][0]["capacity"] == ({"maxSurge": 1} if is_known else NO_SURGE)
+    assert ("no node or quota that may be read" in str(proposal["workloads"][0]["notes"])) is not is_known
 
 
 @pytest.mark.parametrize("kind", KINDS)

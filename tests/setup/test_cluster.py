@@ -1,6 +1,7 @@
 """Test what `init` learns from a cluster."""
 
 import json
+import re
 
 import pytest
 import yaml
@@ -56,7 +57,7 @@ def test_running_workload_reveals_its_namespace_and_is_adopted(server, user, nam
     assert "without a restart" in workload["notes"][0]
     # Without Prometheus, metric checks would hold every rollout, and Manual proof would roll back no crash.
     assert "proof" not in user.policy(workload)
-    assert {check["preset"] for check in user.policy(workload).get("checks", ())} <= {"probe"}
+    assert user.policy(workload)["checks"] == ["probe"]
 
 
 def test_autoscaler_outside_the_source_rules_out_a_rename(server, user, namespace):
@@ -79,16 +80,16 @@ def test_probe_is_proposed_and_the_network_policy_opened_for_it(user, namespace)
     user.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
     options = "--kubeconfig", "../kubeconfig", "--gateway", "edge", "--deploy", "install"
     (workload,) = user.init(*options)["workloads"]
-    assert user.policy(workload)["checks"] == [
-        {"preset": "probe", "onFailure": "Rollback", "compareAnswers": True, "loadTest": True}
-    ]
+    assert user.policy(workload)["checks"] == ["probe"]
     objects = build_kustomization(user.checkout / "install/service")
     (policy,) = (value for value in objects if value["kind"] == "NetworkPolicy")
     assert policy["spec"]["egress"][-1]["ports"] == [{"protocol": "TCP"}]
 
 
-@pytest.mark.parametrize(("args", "is_probed"), [("[--api-key, a]", True), ("[--ssl-certfile, a]", False)])
-def test_probe_is_proposed_only_for_plain_http(user, namespace, args, is_probed):
+@pytest.mark.parametrize(
+    ("args", "setting"), [("[--api-key, a]", "probeKeys"), ("[--ssl-certfile, a]", "probeTls")]
+)
+def test_settings_that_the_probe_needs_are_named(user, namespace, args, setting):
     spec = yaml.safe_load(serving().replace("namespace: serving", f"namespace: {namespace}"))
     (engine,) = spec["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]["containers"]
     engine |= {"args": yaml.safe_load(args), "ports": [{"containerPort": 8000}]}
@@ -96,8 +97,9 @@ def test_probe_is_proposed_only_for_plain_http(user, namespace, args, is_probed)
     user.has({"specs/chat.yaml": yaml.dump(spec)})
     (workload,) = user.init("--kubeconfig", "../kubeconfig", "--gateway", "edge")["workloads"]
     assert "gateway" in user.policy(workload)
-    assert ("'probe'" in str(user.policy(workload)), "probeKeys" in str(workload)) == (is_probed, is_probed)
-    assert ("ignoredModels" in str(workload)) is is_probed
+    assert user.policy(workload)["checks"] == ["probe"]
+    assert re.findall(r"cluster\.(probe\w+)", str(workload["notes"])) == [setting]
+    assert "ignoredModels" in str(workload)
 
 
 @pytest.mark.usefixtures("prometheus_and_operator")

@@ -8,7 +8,7 @@ import pytest
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.servers import canned_http
-from tests.setup.specs import serving
+from tests.setup.specs import model_server, serving
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +18,7 @@ def new_files(user):
 
 
 def test_nothing_is_overwritten_or_pushed(user):
-    user.has({"specs/chat.yaml": serving(), "specs/chat-rollout.yaml": "# notes\n"})
+    user.has({"specs/chat.yaml": model_server(), "specs/chat-rollout.yaml": "# notes\n"})
     before = gitrepo.branches(user.origin)
     user("init")
     assert run("init").code == 2
@@ -27,7 +27,7 @@ def test_nothing_is_overwritten_or_pushed(user):
 
 
 def test_commit_holds_only_the_new_files_and_is_not_pushed(user):
-    user.has({"specs/chat.yaml": serving(), "notes": "old"})
+    user.has({"specs/chat.yaml": model_server(), "notes": "old"})
     before = gitrepo.branches(user.origin)
     user.write({"staged": "x", "notes": "new", "specs/draft.txt": "x"})
     user.git("add", "staged")
@@ -49,7 +49,7 @@ def test_commit_that_a_hook_rejects_leaves_nothing(user):
 
 @pytest.mark.parametrize("source", ["origin", "checkout"])
 def test_two_named_repositories_get_only_settings_for_main(user, monkeypatch, source):
-    user.has({"specs/chat.yaml": serving()})
+    user.has({"specs/chat.yaml": model_server()})
     user.git("switch", "--quiet", "--create", "develop")
     user.git("push", "--quiet", "origin", "HEAD")
     gitrepo.git(user.origin, "symbolic-ref", "HEAD", "refs/heads/develop")
@@ -63,7 +63,7 @@ def test_two_named_repositories_get_only_settings_for_main(user, monkeypatch, so
 
 
 def test_dry_run_prints_the_files_of_a_new_workload(user):
-    user.has({"specs/chat.yaml": serving()})
+    user.has({"specs/chat.yaml": model_server()})
     user("init", "--no-policy")
     assert "kind: RevisionRollout" in user("init", "--dry-run").out
     assert new_files(user) == ["?? .schemas/", "?? gitops-rollout.yaml"]
@@ -76,7 +76,7 @@ def test_failure_to_write_leaves_no_file(user):
 
 @pytest.mark.parametrize("options", [[], ["--commit"]])
 def test_next_commands_work_as_printed(user, options):
-    user.has({"my specs/chat.yaml": serving()})
+    user.has({"my specs/chat.yaml": model_server()})
     commands = user("init", *options).out.partition("Next\n")[2]
     subprocess.run(["bash", "-ec", commands], check=True, capture_output=True)
     assert "my specs/chat-rollout.yaml" in gitrepo.paths(user.origin)
@@ -100,7 +100,7 @@ def test_empty_or_unreachable_source_still_gets_settings(user, monkeypatch, sour
 
 
 def test_token_in_the_origin_stays_out_of_the_settings(user):
-    user.has({"specs/chat.yaml": serving()})
+    user.has({"specs/chat.yaml": model_server()})
     with canned_http.serve() as server:
         server.reply, url = canned_http.Reply(403), server.url
         gitrepo.git(

@@ -68,8 +68,8 @@ def propose_for(user, image, args=(), options=(), namespace="serving"):
         ("text-generation-inference:3", [], {}, "it runs Text Generation Inference"),
     ],
 )
-def test_declared_engine_counts_least(user, image, args, checks, words):
-    proposed, notes = propose_for(user, image, args)
+def test_declared_engine_counts_least(user, with_metrics, image, args, *, checks, words):
+    proposed, notes = propose_for(user, image, args, with_metrics)
     assert (proposed, words in notes) == (checks, True), notes
 
 

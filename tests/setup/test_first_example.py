@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from tests.cli.shell import run
 from tests.project.checkout import ROOT
 
 pytestmark = pytest.mark.slow
@@ -32,17 +33,18 @@ def test_the_first_example_gets_no_warning_about_its_files(user):
     assert result.err == ""
 
 
-def test_skipped_steps_are_reported_once_with_their_lost_soak(user):
+def test_steps_that_cannot_be_kept_are_refused(user):
     files = read_example("14-in-place")
-    files["specs/policy.yaml"] = files["specs/policy.yaml"].replace("[1,", "[{replicas: 1, soak: 5m},")
     user.has(files)
     user("init")
     user("once")
+    files["specs/policy.yaml"] += "  strategy: InPlace\n"
     user.has({name: text.replace("0.10.1", "0.10.2") for name, text in files.items()})
-    for command in ("plan", "once", "status", "doctor"):
-        result = user(command)
-        assert list_codes(result) == ["STEPS_NOT_KEPT"]
-        assert "Without effect: the 5m soak of step 1" in result.out + result.err
+    for command in ("validate specs", "plan", "once"):
+        result = run(*command.split())
+        assert (result.code, "STEPS_NOT_KEPT" in list_codes(result)) == (3, True)
+        assert "write steps: [100%]" in " ".join((result.out + result.err).split())
+    assert user.gates() == {}
 
 
 def test_verbose_output_repeats_no_warning(user):

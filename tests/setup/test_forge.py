@@ -9,7 +9,7 @@ from tests.setup.specs import serving
 
 
 @pytest.mark.slow
-def test_first_gate_is_a_pull_request(user, populated):
+def test_first_gate_is_a_pull_request(user, populated, with_metrics):
     testbed = create_testbed(populated, user.folder)
     populated.ask("root", "PATCH", f"/repos/{testbed.repository}", {"private": True})
     user.has({"specs/chat.yaml": serving()})
@@ -25,6 +25,7 @@ def test_first_gate_is_a_pull_request(user, populated):
         testbed.token,
         "--ca-file",
         populated.authority,
+        *with_metrics,
     )
     assert result.err == ""
     assert testbed.token.read_text() not in result.out + Path("gitops-rollout.yaml").read_text()

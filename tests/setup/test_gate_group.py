@@ -3,6 +3,7 @@
 import pytest
 
 from tests.reconcile.support.specs import serving
+from tests.setup.specs import model_server
 
 pytestmark = pytest.mark.slow
 
@@ -27,8 +28,8 @@ def test_a_workload_that_shares_an_image_still_rolls_out_alone(user):
 
 
 def test_a_second_run_adds_no_group_to_an_existing_pipeline(user):
-    user.has({"specs/chat.yaml": serving("chat", "vllm:1")})
+    user.has({"specs/chat.yaml": model_server("chat")})
     user.init()
-    user.has({f"specs/{name}.yaml": serving(name, "vllm:1") for name in ("code", "math")})
+    user.has({f"specs/{name}.yaml": model_server(name) for name in ("code", "math")})
     user.init()
     assert "gateGroup" not in user.pipelines[0]

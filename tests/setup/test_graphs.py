@@ -170,7 +170,11 @@ PICKER = part(
 @pytest.mark.parametrize(
     ("value", "mode", "settings"),
     [
-        (gangs(minAvailable=3), Dynamo.GROVE, {"proof": "Cluster", "gate": "Automatic"}),
+        (
+            gangs(minAvailable=3),
+            Dynamo.GROVE,
+            {"proof": "Cluster", "gate": "Automatic", "renames": "Accepted"},
+        ),
         (gangs(), Dynamo.LWS, {"proof": "Cluster", "capacity": {"maxSurge": 1, "maxUnavailable": "100%"}}),
         (graph(PICKER, part("Prefill", "prefill"), WORKER), Dynamo.MANAGED, {}),
         (graph(FRONTEND, part("Engine", "", "-m", "dynamo.vllm")), Dynamo.MANAGED, {}),

@@ -20,11 +20,14 @@ UNKNOWN_GATEWAY = {"ROUTE_TIMEOUT_MISSING"}
 def test_good_revision_finishes_and_slow_one_is_rolled_back(strategy, route, fate, server, tmp_path):
     case = Case(strategy, fate, route, soak=True, checks=True, automatic=True)
     with prometheus.serve(tmp_path, {}) as url:
-        journey = ProposedJourney(case, server, tmp_path, Exporter(url)).run()
+        # The API server has no nodes that could show free GPUs.
+        journey = ProposedJourney(
+            case, server, tmp_path, Exporter(url), ("--automatic", "--spare-gpus=8")
+        ).run()
     print("\n".join(journey.log))
 
     assert journey.stage.merged == []
-    assert ("check probe passed" in journey.stage.said) == route
+    assert "check probe passed" in journey.stage.said
     assert {version(pod) for pod in journey.pods} == {NEW if fate == "healthy" else OLD}
     if fate == "healthy":
         assert journey.status.reason == "Stable"

@@ -7,7 +7,15 @@ import pytest
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.project.checkout import ROOT
-from tests.setup.specs import GRAPH, MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
+from tests.setup.specs import (
+    GRAPH,
+    MODEL_ROUTE,
+    MODEL_SERVER,
+    WEB_APPLICATION,
+    model_server,
+    overlays,
+    serving,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -30,9 +38,9 @@ def paths(user):
         (["one/chat.yaml", "two/other.yaml"], ["one", "two"]),
     ],
 )
-def test_plain_files_reach_a_canary_gate(user, files, expected):
+def test_plain_files_reach_a_canary_gate(user, with_metrics, files, expected):
     user.has({file: serving(file.rpartition("/")[2].removesuffix(".yaml")) for file in files})
-    user("init")
+    user("init", *with_metrics)
     user("once")
     user.change_image(files[0])
     user.push()
@@ -90,7 +98,7 @@ def test_single_kustomization_gets_its_policy_without_an_edit(user, folder):
 
 @pytest.mark.usefixtures("tools")
 def test_settings_for_two_named_repositories_work_without_a_commit(user):
-    user.has({"specs/chat.yaml": serving(), "specs/kustomization.yaml": "resources: [chat.yaml]\n"})
+    user.has({"specs/chat.yaml": model_server(), "specs/kustomization.yaml": "resources: [chat.yaml]\n"})
     proposal = user.init(user.origin, gitrepo.make_bare(user.folder / "output.git"))
     user("once")
     assert paths(user) == {"default": ["specs"]}
@@ -120,7 +128,7 @@ def test_chart_gets_a_release_for_each_values_file(user):
     shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", user.checkout / "charts")
     user.has(
         {
-            "charts/llm/values-staging.yaml": "image: {tag: a}\n",
+            "charts/llm/values-staging.yaml": "image: {tag: a}\nreplicas: 2\n",
             "envs/prod/values.yaml": "image: {tag: a}\nreplicas: 4\n",
         }
     )
@@ -137,7 +145,7 @@ def test_chart_gets_a_release_for_each_values_file(user):
 @pytest.mark.usefixtures("tools")
 def test_chart_that_does_not_render_is_reported(user):
     shutil.copytree(ROOT / "examples/11-helm-chart/specs/charts", user.checkout / "charts")
-    user.has({"models/chat.yaml": serving()})
+    user.has({"models/chat.yaml": model_server()})
     proposal = user.init()
     assert list(proposal["files"]) == ["models/chat-rollout.yaml"]
     assert "set image.tag" in proposal["toDo"][0]
@@ -178,7 +186,7 @@ def test_manifest_without_a_namespace_gets_the_chosen_one(user):
 
 
 def test_remote_is_read_at_its_default_branch(user, monkeypatch):
-    gitrepo.commit_files(user.origin, "trunk", {"models/chat.yaml": serving()})
+    gitrepo.commit_files(user.origin, "trunk", {"models/chat.yaml": model_server()})
     gitrepo.commit_files(user.origin, "feature", {"README": "x"})
     gitrepo.git(user.origin, "symbolic-ref", "HEAD", "refs/heads/trunk")
     monkeypatch.chdir(user.folder)
@@ -189,7 +197,7 @@ def test_remote_is_read_at_its_default_branch(user, monkeypatch):
 
 
 def test_path_is_relative_to_the_current_folder(user, monkeypatch):
-    user.has({"k8s/one/chat.yaml": serving(), "k8s/two/other.yaml": serving("other")})
+    user.has({"k8s/one/chat.yaml": serving(), "k8s/two/other.yaml": model_server("other")})
     monkeypatch.chdir("k8s")
     assert list(user.init("--path", "two")["files"]) == ["k8s/two/other-rollout.yaml"]
     assert (user.checkout / "k8s/two/other-rollout.yaml").is_file()

@@ -28,7 +28,7 @@ def healthy(strategy, route=True):
     return Case(strategy, "healthy", route, soak=True, checks=True, automatic=False)
 
 
-def offer(user, strategy, replicas, options):
+def offer(user, strategy, replicas, options, fields=""):
     spec = workload_yaml(healthy(strategy)).replace("replicas: 4", f"replicas: {replicas}")
     # With a choice of Gateways, `init` proposes no route.
     names = ("east", "west") if strategy in ("groups", "Whole") else ()
@@ -37,6 +37,9 @@ def offer(user, strategy, replicas, options):
     }
     user.has({"chat.yaml": spec, **routes})
     printed = user("init", *options).out
+    if fields:
+        policy = user.checkout / "chat-rollout.yaml"
+        policy.write_text(policy.read_text() + fields)
     user.push()
     pipeline = Unobserved(user)
     pipeline.run_pass()
@@ -48,17 +51,17 @@ def offer(user, strategy, replicas, options):
 @pytest.mark.parametrize(
     ("strategy", "replicas", "options", "merges"),
     [
-        ("NewGraph", 4, ROUTED, 6),
-        ("NewGraph", 4, (), 5),
-        ("Parallel", 4, (), 6),
-        ("Parallel", 4, ROUTED, 6),
-        ("Parallel", 2, ROUTED, 5),
-        ("Parallel", 1, ROUTED, 4),
-        ("NewGraph", 1, ROUTED, 5),  # it still has two frontends
+        ("NewGraph", 4, ROUTED, 9),
+        ("NewGraph", 4, (), 8),
+        ("Parallel", 4, (), 5),
+        ("Parallel", 4, ROUTED, 9),
+        ("Parallel", 2, ROUTED, 8),
+        ("Parallel", 1, ROUTED, 6),
+        ("NewGraph", 1, ROUTED, 8),  # it still has two frontends
         ("Parallel", 1, (), 3),
         ("groups", 4, ("--kthena", "v1.1"), 4),
         ("roles", 4, ("--kthena", "v1.1"), 4),
-        ("Whole", 4, (), 2),
+        ("Whole", 4, (), 8),
     ][: None if LONG else 1],
 )
 def test_merges_without_a_cluster(user, strategy, replicas, options, merges):
@@ -70,8 +73,8 @@ def test_merges_without_a_cluster(user, strategy, replicas, options, merges):
 
 
 @pytest.mark.parametrize("strategy", ["Parallel", "NewGraph"][: None if LONG else 1])
-def test_abort_without_a_cluster_needs_no_merge(user, strategy):
-    pipeline, _ = offer(user, strategy, 4, ROUTED)
+def test_abort_with_cleanup_by_deadline_needs_no_merge(user, strategy):
+    pipeline, _ = offer(user, strategy, 4, ROUTED, "  cleanup: Deadline\n")
     pipeline.merge_until("all")
     pipeline.run_pass({pipeline.report.key: Command.ABORT})
     for _ in range(8):
@@ -85,8 +88,8 @@ def test_abort_without_a_cluster_needs_no_merge(user, strategy):
         (healthy("NewGraph"), ["--approve-once"], 1),
         (healthy("Parallel"), ["--approve-once"], 1),
         (healthy("groups", route=False), ["--approve-once"], 1),
-        (healthy("NewGraph"), [], 3),
-        (healthy("Parallel"), [], 3),
+        (healthy("NewGraph"), [], 1),
+        (healthy("Parallel"), [], 1),
     ][: None if LONG else 1],
     ids=str,
 )

@@ -157,10 +157,11 @@ def label_map(regex):
 @pytest.mark.parametrize(
     ("terms", "endpoint", "is_advised"),
     [
-        ("checks: [errors]", {}, True),
-        ("checks: [errors]", label_map("__meta_kubernetes_pod_label_(.+)"), False),
-        ("checks: [errors]", label_map("__meta_kubernetes_pod_label_(app.*)"), True),
-        ("steps: [1, 100%]", {}, False),
+        ("checks: [errors], strategy: InPlace", {}, True),
+        ("checks: [errors], strategy: InPlace", label_map("__meta_kubernetes_pod_label_(.+)"), False),
+        ("checks: [errors], strategy: InPlace", label_map("__meta_kubernetes_pod_label_(app.*)"), True),
+        ("checks: [], strategy: InPlace", {}, False),
+        ("strategy: InPlace", {}, True),
         ("checks: [errors], strategy: Parallel, renames: Accepted", {}, False),
     ],
 )

@@ -165,6 +165,5 @@ def test_bad_metrics_options_are_named(user, arguments):
 @pytest.mark.parametrize("names", [("prod",), ("staging", "prod-eu", "prod-us")])
 def test_ordered_pipelines_let_a_running_rollout_finish(user, names):
     user.has(fleet(*names))
-    user.init()
-    policies = [path.read_text() for path in Path().rglob("chat-rollout.yaml")]
-    assert ["onNewRevision: Wait" in policy for policy in policies] == [len(names) > 1] * len(names)
+    modes = [user.policy(workload).get("onNewRevision") for workload in user.init()["workloads"]]
+    assert modes == ["Wait" if len(names) > 1 else None] * len(names)

@@ -9,6 +9,7 @@ from tests.reconcile.support.clients import Team, create_team
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import graph, model_serving, service
 from tests.reconcile.support.world import list_warnings
+from tests.written_policies import nothing_derived
 
 pytestmark = pytest.mark.slow
 
@@ -56,6 +57,7 @@ def test_commands_name_the_new_object_and_do_not_warn(user, spec, others):
         assert re.search(rf"{new['revision']} \([^)]*\), object {new['object']}", " ".join(text.split()))
 
 
+@nothing_derived()  # its pods have no engine that could answer the probe
 def test_no_pass_of_an_observed_deployment_warns(tmp_path):
     team = create_team(Team, tmp_path)
     team.start(replicas=2)

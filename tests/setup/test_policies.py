@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from tests.reconcile.support.services import SERVING, rollout
 from tests.reconcile.support.specs import policy, routed
 from tests.setup.proposals import propose
 from tests.setup.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER, http_route, serving
@@ -15,7 +16,7 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize(
     ("replicas", "steps", "surge"),
     [
-        (1, ["100%"], 1),
+        (1, ["100%"], 0),  # like Kthena, it stops the only replica first
         (2, ["50%", "100%"], 1),
         (4, ["25%", "50%", "100%"], 2),
         (20, ["10%", "50%", "100%"], 10),
@@ -55,13 +56,14 @@ def test_init_and_validate_name_the_missing_readiness_probe(user):
 
 
 def test_validate_says_that_tensorrt_llm_counts_no_failures(user):
-    user.write({"specs/all.yaml": serving(image="tensorrt-llm:1")})
-    user.init()
+    checked = rollout(SERVING, None, checks=["errors"])
+    user.write({"specs/all.yaml": serving(image="tensorrt-llm:1"), "specs/policy.yaml": checked})
     assert "TensorRT-LLM counts only malformed requests" in user("validate", "specs").err
 
 
-def test_model_server_names_the_route_and_the_engine(user):
-    written = user.policy(propose(user, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER))
+def test_model_server_names_the_route_and_the_engine(user, with_metrics):
+    workload = propose(user, serving(image="custom:1"), MODEL_ROUTE, MODEL_SERVER, options=with_metrics)
+    written = user.policy(workload)
     assert written["route"] == "ModelRoute/chat"
     assert {check["engine"] for check in written["checks"]} == {"VLLM"}
 
@@ -72,16 +74,16 @@ def test_selector_that_a_rename_would_strand_prevents_a_canary(user):
     assert "ModelServer chat" in workload["notes"][0]
 
 
-def test_unknown_engine_gets_no_checks(user):
-    workload = propose(user, serving(image="nginx:1"))
+def test_unknown_engine_gets_no_checks(user, with_metrics):
+    workload = propose(user, serving(image="nginx:1"), options=with_metrics)
     assert (workload["engine"], "checks" in user.policy(workload)) == (None, False)
     assert "No checks" in workload["notes"][0]
 
 
-def test_engine_without_metrics_is_not_compared_with_stable(user):
-    workload = propose(user, serving(image="sglang:1"))
+def test_engine_without_metrics_gets_no_checks_that_would_lack_data(user, with_metrics):
+    workload = propose(user, serving(image="sglang:1"), options=with_metrics)
     assert "--enable-metrics" in workload["notes"][0]
-    assert "maxRatio" not in user.policy(workload)["checks"][1]
+    assert "checks" not in user.policy(workload)
 
 
 def test_autoscaler_keeps_the_replica_count(user):
@@ -141,11 +143,11 @@ def test_each_graph_gets_its_hostname(user):
 
 
 @pytest.mark.parametrize("options", [[], ["--dynamo", "grove"]])
-def test_graph_without_a_canary_says_why_and_keeps_its_checks(user, options):
+def test_graph_keeps_its_service_as_the_route_beside_several_gateways(user, with_metrics, options):
     routes = (http_route("web").replace("edge", name).replace("front", name) for name in ("east", "west"))
-    workload = propose(user, GRAPH, *routes, options=options)
-    assert (workload["canary"], workload["engine"]) == (False, "DYNAMO")
-    assert "Choose one of serving/east, serving/west with --gateway" in workload["notes"][0]
+    workload = propose(user, GRAPH, *routes, options=[*options, *with_metrics])
+    assert (workload["canary"], workload["engine"]) == (True, "DYNAMO")
+    assert user.policy(workload)["route"] == "Service/chat-frontend"
 
 
 def test_existing_policies_and_bad_specs_stop_nothing(user):
@@ -160,7 +162,7 @@ def test_existing_policies_and_bad_specs_stop_nothing(user):
             "specs/policy.yaml": policy(),
         }
     )
-    proposal = user.init()
+    proposal = user.init("--spare-gpus", "0")
     assert list(proposal["files"]) == ["specs/good-rollout.yaml"]
     assert [problem.partition(".")[0] for problem in proposal["refused"]] == ["specs/bad", "specs/broken"]
 

@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from gitops_rollout.api.controllers import Kthena
 from tests.reconcile.support.services import graph, service
 from tests.reconcile.support.world import World
 from tests.setup.specs import http_route
@@ -68,9 +69,12 @@ def test_each_revision_is_reached_on_its_own_port(user, tmp_path_factory, name):
     before, after = ({"specs/all.yaml": "---\n".join(texts)} for texts in COMMITS[name])
     user.write(before)
     gateway = ("--gateway", "gateways/edge", "--gateway-implementation", "istio")
-    (workload,) = user.init(*(() if name.startswith("service-route") else gateway))["workloads"]
+    options = ("--kthena", "v1.0") if name.startswith("service-route") else gateway
+    files = user.init(*options)["files"]
     world = World(tmp_path_factory.mktemp("world"))
-    world.commit(before | {workload["file"]: (user.checkout / workload["file"]).read_text()})
+    if name.startswith("service-route"):  # on v1.1, it would be updated in place, without a route
+        world.configure(kthena=Kthena.V1_0)
+    world.commit(before | files)
     world.poll()
     while world.gates():
         world.merge()

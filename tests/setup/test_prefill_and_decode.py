@@ -30,15 +30,17 @@ spec: {selector: {llm-d.ai/role: prefill}, ports: [{port: 8000}]}
 OTHER_ROUTE = ROUTE.replace("metadata: {name: chat", "metadata: {name: inner").replace(
     "name: edge", "name: in"
 )
-PARALLEL = rollout().partition("  route:")[0]
+UNROUTED = rollout().partition("  route:")[0] + "  route: []\n  capacity: {}\n"
+PARALLEL = "  strategy: Parallel\n  renames: Accepted\n"
+IN_PLACE = "  strategy: InPlace\n"
 BY_ROLE = {"rolloutStrategy": {"type": "RoleRollingUpdate"}}
 
 
 @pytest.fixture
 def propose_automatic(user, namespace):  # noqa: F811
-    def run_init(*documents):
+    def run_init(*documents, options=()):
         moved = (text.replace("namespace: serving", f"namespace: {namespace}") for text in documents)
-        return propose(user, *moved, options=AUTOMATIC)
+        return propose(user, *moved, options=(*AUTOMATIC, *options))
 
     return run_init
 
@@ -52,12 +54,13 @@ def test_a_pool_of_one_role_gets_no_component_that_would_outlast_it(propose_auto
     assert (policy["route"], "component" in policy["gateway"]) == ("HTTPRoute/chat", False)
 
 
-def test_a_route_to_a_pool_of_both_roles_is_found(propose_automatic, user):
-    workload = propose_automatic(pairs(groups=4), *AROUND)
+@pytest.mark.parametrize(("kthena", "strategy"), [("v1.0", "Parallel"), ("v1.1", None)])
+def test_a_route_to_a_pool_of_both_roles_is_found(propose_automatic, user, kthena, strategy):
+    workload = propose_automatic(pairs(groups=4), *AROUND, options=("--kthena", kthena))
     policy = user.policy(workload)
-    assert (policy["route"], policy["strategy"], policy["gate"]) == (
+    assert (policy["route"], policy.get("strategy"), policy["gate"]) == (
         "HTTPRoute/chat",
-        "Parallel",
+        strategy,
         "Automatic",
     )
     assert policy["gateway"] == {
@@ -66,13 +69,14 @@ def test_a_route_to_a_pool_of_both_roles_is_found(propose_automatic, user):
         "implementation": "istio",
     }
     assert "probe" in str(policy["checks"])
-    assert "A change of one role reloads all of them (decode, prefill)" in str(workload["notes"])
+    reloads_all = "A change of one role reloads all of them (decode, prefill)" in str(workload["notes"])
+    assert reloads_all == bool(strategy)
     assert "two revisions" not in str(workload["notes"])
 
 
 def test_a_pool_that_cannot_be_split_gets_no_automatic_policy(propose_automatic, user):
     workload = propose_automatic(pairs(groups=4), ONE_PORT, ROUTE)
-    assert "gate" not in user.policy(workload)
+    assert user.policy(workload)["gate"] == "Once"
     assert "InferencePool chat holds both revisions" in str(workload["notes"])
 
 
@@ -80,11 +84,14 @@ def test_a_pool_that_cannot_be_split_gets_no_automatic_policy(propose_automatic,
     ("documents", "cause"),
     [
         ([pairs(), ONE_PORT], "InferencePool chat holds both revisions. Write `gateway`"),
-        ([pairs(), *AROUND, PARALLEL], "HTTPRoute chat leads to it"),
+        ([pairs(), *AROUND, UNROUTED], "HTTPRoute chat leads to it"),
         ([pairs(), *AROUND, rollout(), OTHER_ROUTE], "HTTPRoute inner leads to it"),
-        ([pairs(groups=1), ONE_PORT, PARALLEL], "InferencePool chat"),
+        ([pairs(groups=1), ONE_PORT, UNROUTED], "InferencePool chat"),
         ([pairs(), SERVER % "app"], "ModelServer chat pairs by app"),
-        ([pairs(**BY_ROLE), SERVER % f"{KTHENA}/group-name"], "RoleRollingUpdate"),
+        (
+            [pairs(**BY_ROLE), SERVER % f"{KTHENA}/group-name", rollout().partition(PARALLEL)[0] + IN_PLACE],
+            "RoleRollingUpdate",
+        ),
         ([pairs().replace("- serve", "- serve\n            - http://first:8000"), SERVICE], "Service first"),
         (
             [serving(role("decode")), serving(role("prefill"), name="prompts"), ONE_PORT],
@@ -106,7 +113,7 @@ def test_validate_names_each_place_where_revisions_meet(user, documents, cause):
 
 
 def test_a_route_is_refused_if_each_role_rolls_by_itself(user):
-    policy = rollout().replace("  strategy: Parallel\n  renames: Accepted\n", "")
+    policy = rollout().replace(PARALLEL, IN_PLACE)
     user.write({"specs/all.yaml": "---\n".join([pairs(**BY_ROLE), *AROUND, policy])})
     result = run("validate", "specs")
     assert result.code != 0

@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Dynamo
+from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.preview.simulate import engine
 from tests.drawn import LONG
 from tests.setup.proposals import finish_and_abort
@@ -35,7 +36,10 @@ def test_real_graphs_get_a_canary_that_finishes_and_aborts(user, mode, options, 
     monkeypatch.setattr(engine, "POLL_INTERVAL", timedelta(minutes=5))
     graphs = dict(list(read_graphs().items())[:: 1 if LONG else 60])
     user.has({f"specs/{namespace}.yaml": json.dumps(graph) for namespace, graph in graphs.items()})
-    workloads = user.init(*options, *(["--dynamo", mode.value] if mode else []))["workloads"]
+    # With room, not even a single replica stops first, so each rollout has a moment with split traffic.
+    workloads = user.init(*options, "--spare-gpus=9999", *(["--dynamo", mode.value] if mode else []))[
+        "workloads"
+    ]
     canaries = [workload for workload in workloads if workload["canary"]]
     # Graphs with an endpoint picker need a Gateway.
     workloads = [workload for workload in workloads if "is called by a Gateway" not in str(workload)]
@@ -45,9 +49,15 @@ def test_real_graphs_get_a_canary_that_finishes_and_aborts(user, mode, options, 
 
     failures = {}
     for workload in canaries:
-        policy = yaml.safe_load((user.checkout / workload["file"]).read_bytes())
         for proof in ("Manual", "Cluster"):
-            policy["spec"]["proof"] = proof
+            spec = {"workload": f"dgd/{workload['name']}", **user.policy(workload), "proof": proof}
+            metadata = {"name": workload["name"], "namespace": workload["namespace"]}
+            policy = {
+                "apiVersion": API_VERSION,
+                "kind": "RevisionRollout",
+                "metadata": metadata,
+                "spec": spec,
+            }
             findings = finish_and_abort(graphs[workload["namespace"]], policy, mode)
             if findings:
                 failures[workload["namespace"], proof] = findings

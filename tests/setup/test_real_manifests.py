@@ -33,9 +33,11 @@ def is_graph(manifest):
     return manifest.startswith("dynamo")
 
 
-def initialize(user, manifest):
+def initialize(user, manifest, options):
     user.has({FILE: shared("data", manifest).read_text(encoding="utf-8")})
-    proposal = user.init("--commit", *(["--gateway", "gateways/edge"] if is_graph(manifest) else []))
+    proposal = user.init(
+        "--commit", *options, *(["--gateway", "gateways/edge"] if is_graph(manifest) else [])
+    )
     assert proposal["refused"] == []
     (workload,) = proposal["workloads"]
     assert workload["canary"]
@@ -49,8 +51,8 @@ def assert_canary_gate(user, workload):
 
 
 @pytest.mark.parametrize("manifest", MANIFESTS, ids=lambda manifest: manifest.rpartition("/")[2])
-def test_with_single_passes(user, manifest):
-    workload = initialize(user, manifest)
+def test_with_single_passes(user, with_metrics, manifest):
+    workload = initialize(user, manifest, with_metrics)
     user("once")
     user.change_image(FILE)
     user.push_changes()
@@ -67,14 +69,14 @@ def wait_for(condition):
 
 
 @pytest.mark.usefixtures("user")
-def test_with_the_service(tmp_path, monkeypatch):
+def test_with_the_service(tmp_path, monkeypatch, with_metrics):
     """They run side by side, because each waits for its service's next poll."""
     started = []
     with ExitStack() as stack:
         for number, manifest in enumerate(MANIFESTS if LONG else (MANIFESTS[0], MANIFESTS[-1])):
             user = User(tmp_path / str(number))
             monkeypatch.chdir(user.checkout)
-            started.append((user, manifest, initialize(user, manifest)))
+            started.append((user, manifest, initialize(user, manifest, with_metrics)))
             user.commands.append("run")
             stack.callback(stack.enter_context(start_process("run")).terminate)
             wait_for(lambda user=user: "rollouts" in gitrepo.branches(user.origin))

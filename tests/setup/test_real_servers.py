@@ -99,7 +99,8 @@ def test_probed_canary_with_a_cluster(user, monkeypatch, name):
     proposal = user.init("--context", "test", "--prometheus", prometheus, "--approve-once")
     assert len(proposal["workloads"]) == CANARIES[name]
     for workload in proposal["workloads"]:
-        assert "probe" in [check["preset"] for check in user.policy(workload)["checks"]]
+        checks = user.policy(workload)["checks"]
+        assert "probe" in [check if isinstance(check, str) else check["preset"] for check in checks]
         is_bypassed = any("before the probe" in note for note in workload["notes"])
         assert is_bypassed == name.startswith(("stack", "llm-d-sglang-standalone"))
     assert_valid_and_finishing(user, objects, proposal)

@@ -42,7 +42,7 @@ def test_options_in_several_runs_give_the_files_of_one_run(user, files):
 
 def test_edited_files_are_kept_and_named(user):
     user.has(TWO)
-    user("init", "--deploy", "install")
+    user("init", "--deploy", "install", "--gateway", "gateways/old")
     names = ("specs/chat-rollout.yaml", "gitops-rollout.yaml", "install/kustomization.yaml")
     edited = {name: edit(name) for name in names}
     assert user("init", *GATEWAY, "-o", "json").json["kept"].keys() == edited.keys()
@@ -54,7 +54,7 @@ def test_edited_files_are_kept_and_named(user):
 def test_an_edited_policy_of_a_kustomization_is_still_read(user, folder):
     files = {**TWO, "kustomization.yaml": f"resources: {list(TWO)}"}
     user.has({folder + name: content for name, content in files.items()})
-    first = user.init()
+    first = user.init("--gateway", "gateways/old")
     before = user.pipelines
     edit(first["workloads"][0]["file"])
     assert user.init(*GATEWAY)["files"].keys() < first["files"].keys()

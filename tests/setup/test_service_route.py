@@ -6,13 +6,17 @@ import re
 import pytest
 import yaml
 
+from gitops_rollout.infra.git.local_trees import DiskTree
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.survey.folders import SourceFiles
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.drawn import LONG
 from tests.reconcile.support.deployments import deployment
 from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, rollout, service
 from tests.setup.proposals import propose
+from tests.setup.specs import model_server
 from tests.setup.unobserved import Unobserved
 from tests.shared import shared
 
@@ -100,13 +104,14 @@ def test_all_services_of_the_serving_port_are_the_route(user):
     assert not any("clients" in note for note in workload["notes"])
 
 
+@pytest.mark.usefixtures("empty_cluster")
 def test_written_service_has_a_free_name_and_outlasts_a_gateway(user):
-    user.has({"specs/chat.yaml": model_serving(), "specs/web.yaml": service({"app": "web"})})
-    (workload,) = user.init()["workloads"]
+    user.has({"specs/chat.yaml": model_server(), "specs/web.yaml": service({"app": "web"})})
+    (workload,) = user.init("--context", "test")["workloads"]
     assert user.policy(workload)["route"] == "Service/chat-2"
     file = user.checkout / "specs/chat-service.yaml"
     written = file.read_text(encoding="utf-8")
-    assert BY_NAME.items() <= yaml.safe_load(written)["spec"]["selector"].items()
+    assert yaml.safe_load(written)["spec"]["selector"] == {"app": "chat"}
 
     (workload,) = user.init(*GATEWAY)["workloads"]
     assert user.policy(workload)["gateway"]["parentRefs"] == [{"name": "edge", "namespace": "gateways"}]
@@ -114,25 +119,26 @@ def test_written_service_has_a_free_name_and_outlasts_a_gateway(user):
 
 
 @pytest.mark.parametrize(
-    ("spec", "capacity"),
+    ("spec", "route"),
     [
-        (model_serving(), {"maxSurge": 0, "maxUnavailable": 1}),
-        (graph(frontends=4, workers=4), {"maxSurge": 0, "maxUnavailable": 1}),
-        (graph(frontends=1, workers=4), None),
+        (model_serving(), "Service/chat"),
+        (graph(frontends=4, workers=4), "Service/chat-frontend"),
+        (graph(frontends=1, workers=4), None),  # behind its Service, it would wait for room
     ],
     ids=["groups", "four frontends", "one frontend"],
 )
-def test_full_cluster_gets_a_capacity_that_is_accepted(user, spec, capacity):
-    workload = propose(user, with_gpus(spec), options=("--spare-gpus", "0"))
+def test_full_cluster_gets_a_capacity_that_is_accepted(user, spec, route):
+    workload = propose(user, with_gpus(spec), service(BY_NAME), options=("--spare-gpus", "0"))
     policy = user.policy(workload)
-    assert policy["route"].startswith("Service/")
-    assert (policy.get("capacity"), workload["lacksRoom"]) == (capacity, capacity is None)
+    assert policy.get("route") == route
+    assert policy.get("capacity") == ({"maxSurge": 0, "maxUnavailable": 1} if route else None)
+    assert (workload["canary"], bool(workload["lacksRoom"])) == (bool(route), False)
 
 
 def test_rounds_are_not_proposed_behind_a_service_that_cannot_select_both_revisions(user):
     specs = (with_gpus(model_serving(name=name)) for name in ("chat", "embed"))
-    workload = propose(user, *specs, options=("--spare-gpus", "0"))
-    assert (workload["canary"], "route" in user.policy(workload)) == (True, False)
+    workload = propose(user, *specs, service(BY_NAME), options=("--spare-gpus", "0"))
+    assert (workload["canary"], "route" in user.policy(workload)) == (False, False)
     assert "cannot select both revisions" in workload["notes"][0]
 
 
@@ -154,15 +160,15 @@ def test_gates_show_the_share_of_the_replicas_and_the_gap_of_the_address(user):
 
 
 def test_gate_says_that_traffic_cannot_be_divided(user):
-    other = {"specs/aside.yaml": model_serving("engine:0", "aside")}
+    other = {"specs/aside.yaml": model_serving("engine:0", "aside"), "specs/service.yaml": service(BY_NAME)}
     summary, gates = roll_out(user, model_serving(replicas=2), other)
     assert "At first, traffic moves only in the last step" in summary
-    assert [step for step, _ in gates] == ["half", "all", "all-traffic"]
+    assert [step for step, _ in gates] == ["half", "all", "all-traffic", "drained", "complete"]
     assert "traffic cannot be divided" in gates[0][1]
 
 
 def test_status_shows_the_share_of_the_replicas(user):
-    user.has({"specs/chat.yaml": model_serving()})
+    user.has({"specs/chat.yaml": model_serving(), "specs/service.yaml": service(BY_NAME)})
     user("init", "--commit")
     user.git("push", "origin", "HEAD")
     pipeline = Unobserved(user)
@@ -235,8 +241,9 @@ def test_real_workloads_get_a_probed_canary_without_a_gateway(user):
     def list_probed(*options):
         proposal = user.init(*OBSERVED, "--dry-run", *options)
         return {
-            (workload["namespace"], workload["name"]): "preset: probe"
-            in proposal["files"].get(workload["file"], "")
+            (workload["namespace"], workload["name"]): (
+                workload["canary"] and "probe" in str(workload["derived"].get("checks"))
+            )
             or workload["notes"]
             for workload in proposal["workloads"]
         }
@@ -277,5 +284,10 @@ def test_service_to_a_proxy_is_the_route_and_nothing_leads_past_it(user, place, 
 
 @pytest.mark.usefixtures("empty_cluster")
 def test_added_service_leads_to_the_proxy(user):
-    assert propose_beside_proxy(user, "containers")["gateway"]["targetPort"] == 4180
-    assert any("port: 4180" in file.read_text() for file in user.checkout.glob("specs/*.yaml"))
+    assert propose_beside_proxy(user, "containers")["route"] == "Service/chat"
+    added = yaml.safe_load((user.checkout / "specs/chat-service.yaml").read_bytes())
+    assert added["spec"]["ports"] == [{"name": "http", "port": 4180}]
+    (pipeline,) = load_settings(user.checkout / "gitops-rollout.yaml").pipelines
+    source = SourceFiles(DiskTree(user.checkout), "").read(pipeline)
+    (key,) = source.specs
+    assert source.policy(key).policy.gateway.port == 4180

@@ -179,16 +179,13 @@ def test_port_forward_of_another_cluster_is_not_replaced(user, clusters, monkeyp
 
 
 @slow
-def test_engine_with_a_key_is_probed_only_in_the_services_cluster(user, clusters):
+def test_api_key_is_said_to_reach_only_the_services_cluster(user, clusters):
     keyed = SERVER.replace("- --model", "- --api-key=$(KEY)\n        - --model")
     user.has({f"envs/{name}/chat.yaml": keyed for name in NAMES})
     workloads = user.init(*CONTEXTS)["workloads"]
-    assert ["probe" in str(user.policy(workload).get("checks")) for workload in workloads] == [
-        False,
-        True,
-        False,
-    ]
-    assert "No probe" in str(workloads[0]["notes"])
+    assert all("probe" in user.policy(workload)["checks"] for workload in workloads)
+    notes = [str(workload["notes"]) for workload in workloads]
+    assert ["key cannot pass the API server" in note for note in notes] == [True, False, True]
 
 
 @slow

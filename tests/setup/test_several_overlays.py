@@ -10,13 +10,14 @@ import yaml
 
 from tests.cli.shell import run
 from tests.project.checkout import ROOT
+from tests.reconcile.support.services import service
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("tools")]
 CLUSTERS = ("staging", "prod-eu")
 
 
 def serving(tag="0.10.1"):
-    """The first example's ModelServing, without its policy. It has a port, so `init` gives it a route."""
+    """The first example's ModelServing, without its policy."""
     value = yaml.safe_load((ROOT / "examples/01-first-rollout/specs/chat.yaml").read_text(encoding="utf-8"))
     del value["metadata"]["annotations"]
     return yaml.safe_dump(value).replace("0.10.1", tag)
@@ -88,6 +89,8 @@ def test_an_abort_shows_its_deadline_although_other_pipelines_are_polled(fleet):
     def in_production(*command):
         return fleet(*command, "-p", "prod-eu").out
 
+    route = service({"modelserving.volcano.sh/name": "chat"})
+    fleet.has({"base/service.yaml": route, "base/kustomization.yaml": "resources: [chat.yaml, service.yaml]"})
     fleet("once")
     fleet.has({"base/chat.yaml": serving("0.10.2")})
     fleet("once")

@@ -57,8 +57,27 @@ class User:
     def pipelines(self):
         return yaml.safe_load(Path("gitops-rollout.yaml").read_text(encoding="utf-8"))["pipelines"]
 
+    def written_policy(self, workload):
+        """Return the fields of the RevisionRollout that init wrote; none if it wrote no file."""
+        return self._read_spec(workload["file"]) if workload["file"] else {}
+
     def policy(self, workload):
-        return yaml.safe_load((self.checkout / workload["file"]).read_text(encoding="utf-8"))["spec"]
+        """Return the fields in effect: the derived ones, then the pipeline's, then the workload's own."""
+        layers = [workload["derived"], self._shared_policy(workload), self.written_policy(workload)]
+        fields = {name: value for layer in layers for name, value in layer.items()}
+        gateway = {name: value for layer in layers for name, value in layer.get("gateway", {}).items()}
+        return {**fields, "gateway": gateway} if gateway else fields
+
+    def _shared_policy(self, workload):
+        [pipeline] = [pipeline for pipeline in self.pipelines if pipeline["name"] == workload["pipeline"]]
+        if "defaultPolicy" not in pipeline:
+            return {}
+        folders = [self.checkout / path for path in pipeline["source"]["paths"]]
+        [file] = {file for folder in folders for file in folder.rglob(f"{pipeline['defaultPolicy']}*.yaml")}
+        return self._read_spec(file)
+
+    def _read_spec(self, file):
+        return next(yaml.safe_load_all((self.checkout / file).read_text(encoding="utf-8")))["spec"]
 
     def change_image(self, name):
         """Give the last image of a file another tag: one hand-written line."""
