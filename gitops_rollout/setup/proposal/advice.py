@@ -70,7 +70,7 @@ def describe_canary(subject: Subject, derived: DerivedPolicy, *, is_remote: bool
         has_cluster_proof=subject.has_cluster_proof,
         has_auto_soak=policy.steps[-1].has_auto_soak,
         soak=policy.steps[-1].soak,
-        merges_address=canary.is_parallel
+        merges_address=bool(canary.selected)
         and not subject.observes
         and any(each.service for each in endpoints),
         mixes_revisions=bool(mixed),
@@ -187,7 +187,9 @@ def _with_merges(subject: Subject, canary: ProposedCanary, policy: Policy) -> Pr
     if canary.selected:
         sizes += steps.count_entry_delays(kind, subject.spec, canary.steps, canary.selected)
     if canary.route:  # each step's traffic has a gate of its own, and so has each drain
-        return replace(canary, merges=sizes + 2 * len(canary.steps) + 1)
+        is_weighted = not canary.selected and not canary.is_autoscaled and not canary.is_planned
+        drains = steps.count_drains(kind, subject.spec, canary.steps) if is_weighted else len(canary.steps)
+        return replace(canary, merges=sizes + len(canary.steps) + drains + 1)
     return replace(canary, merges=sizes + (2 if canary.is_parallel else 1))  # `drained` and `complete`
 
 

@@ -110,6 +110,13 @@ def count_entry_delays(kind: Kind, spec: Spec, steps: Sequence[ProposedStep], se
     return delays
 
 
+def count_drains(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> int:
+    """Return how many of the steps move enough traffic to free a further replica of stable."""
+    counts = kind.counts(spec.controls).values()
+    freed = {tuple(count * (step.weight or 0) // 100 for count in counts) for step in steps}
+    return sum(map(any, freed))
+
+
 def count_sizes(kind: Kind, spec: Spec, steps: Sequence[ProposedStep]) -> int:
     """Return how many of the steps add replicas. A gang starts at its minimum size."""
     counts, minimums = kind.counts(spec.controls), kind.guarantees(spec.controls).min_replicas
