@@ -654,7 +654,7 @@ class _Planner:
     ) -> tuple[Object, Object, dict[WorkloadKey, Choices]]:
         """Return the pipeline's settings, the fields of its default policy, and those of each workload."""
         is_ordered = "after" in fields or fields.get("name") in self.followed
-        complete = partial(complete_choices, is_automatic=self.request.automatic, is_ordered=is_ordered)
+        complete = partial(complete_choices, gate=self.request.gate, is_ordered=is_ordered)
         written = {key: complete(each.subject, each.choices, canaries[key]) for key, each in chosen.items()}
         # A default policy would also change the workloads that keep theirs.
         keeps_policies = source.policies.rollout_policies or any(

@@ -46,17 +46,21 @@ def list_choices(
 
 
 def complete_choices(
-    subject: Subject, choices: Choices, canary: ProposedCanary, *, is_automatic: bool, is_ordered: bool
+    subject: Subject, choices: Choices, canary: ProposedCanary, *, gate: GateMode | None, is_ordered: bool
 ) -> Choices:
-    """Add the fields without which a pass would not roll out as `canary` says."""
+    """Add the fields without which a pass would not roll out as `canary` says, or with `gate`."""
     fields = dict(choices.fields)
     if subject.wishes != Wishes():
         fields |= dict(_list_differences(canary, derive_policy(replace(subject, wishes=Wishes())).canary))
     # During a downtime, a correction must be able to replace a revision that loads.
     if is_ordered and not canary.capacity.accepts_downtime:
         fields["onNewRevision"] = OnNewRevision.WAIT.value
-    if is_automatic and not canary.mixes_revisions:  # so not even the first rollout needs a merge
-        fields["gate"] = GateMode.AUTOMATIC.value
+    if gate is GateMode.ONCE:  # unlike the derived one, it also holds for steps that the user writes later
+        fields["gate"] = gate.value
+    if (
+        gate is GateMode.AUTOMATIC and not canary.mixes_revisions
+    ):  # so not even the first rollout needs a merge
+        fields["gate"] = gate.value
         if canary.is_parallel and not canary.keeps_name:
             fields["renames"] = "Accepted"
         if canary.route is not None and "route" in canary.route.fields:

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.short_form import SHORT_CAPACITY
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.parsing import read_settings
@@ -58,6 +59,13 @@ class Request:
     """The setting `syncCluster` by pipeline, with "" as in `clusters`."""
     home: HomeChoice = field(default_factory=HomeChoice)
     _refuses_downtime: bool = False
+
+    @property
+    def gate(self) -> GateMode | None:
+        """The kind of gate that the user has asked for, if any."""
+        if self.automatic:
+            return GateMode.AUTOMATIC
+        return GateMode.ONCE if self.approves_once else None
 
     @property
     def pipelines(self) -> Sequence[Pipeline]:
