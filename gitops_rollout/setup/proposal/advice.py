@@ -220,6 +220,9 @@ def explain_limits(
     # The objections may concern only the checks, which would hide that no route finds a frontend.
     if is_unroutable or (reasons and frontend.lacks_single_frontend(spec, frontends)):
         return (frontend.explain_missing_frontend(spec), *reasons)
+    endpoints = role_endpoints(kind.under(Strategy.PARALLEL), spec.text, key.name).values()
+    if reasons and any(endpoint.pool for endpoint in endpoints) and not finder.find(spec):
+        reasons = (explain_missing_route(finder, spec, frontends), *reasons)  # an option of `init` helps
     if reasons or kind.under(Strategy.PARALLEL).parallel is None:
         return reasons or (f"a {key.kind} cannot run a second revision as a separate object",)
     parallel = copy.replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL)
