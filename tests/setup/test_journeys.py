@@ -35,7 +35,9 @@ def test_good_revision_finishes_and_slow_one_is_rolled_back(strategy, route, fat
         assert journey.most_workers == REPLICAS + journey.proposed["surgeGpus"]
     else:
         assert (journey.status.reason, "check ttft" in journey.status.message) == ("Failed", True)
-        assert min(journey.capacity) >= REPLICAS - (not route)
+        is_in_place = strategy != "NewGraph"  # on Kthena v1.1, also behind a route
+        assert ("strategy" not in journey.proposed["derived"]) == is_in_place
+        assert min(journey.capacity) >= REPLICAS - is_in_place
 
 
 @pytest.mark.slow

@@ -128,7 +128,8 @@ def test_approve_once_on_a_protected_branch(ending, populated, server, tmp_path)
     ground.require_approvals(1)
     ground.require(GATE_STATUS_NAME)
     with prometheus.serve(tmp_path, {}) as url, closing(ground.forge) as forge:
-        journey = ProposedJourney(healthy("Parallel"), server, tmp_path, Exporter(url), ["--approve-once"])
+        flags = ["--approve-once", "--kthena=v1.0", "--spare-gpus=8"]  # so that Parallel is derived
+        journey = ProposedJourney(healthy("Parallel"), server, tmp_path, Exporter(url), flags)
         publish_to(ground, journey.stage)
         run_until(journey, lambda report: report.state.routed.route and report.gate is None)
         journey.stage.change(OLD, NEW)
