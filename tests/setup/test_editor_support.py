@@ -11,7 +11,7 @@ from gitops_rollout.setup.init.editor_support import POLICY, SETTINGS, read_sche
 from manifests.generate import render_json_files
 from tests.cli.shell import run
 from tests.project.checkout import ROOT, checkout_files, read_yaml_documents
-from tests.setup.specs import serving
+from tests.setup.specs import model_server
 
 
 def errors(schema, document):
@@ -36,7 +36,7 @@ def test_every_setting_has_a_description():
 
 @pytest.mark.parametrize("ignored", ["", "*.json"])
 def test_the_files_of_init_name_a_schema_that_accepts_them(user, ignored):
-    user.has({"specs/team/chat.yaml": serving(), ".gitignore": ignored})
+    user.has({"specs/team/chat.yaml": model_server(), ".gitignore": ignored})
     user("init", "--commit", "--gateway", "gateways/edge")
     for file in map(Path, ("gitops-rollout.yaml", "specs/team/chat-rollout.yaml")):
         link = file.read_text().splitlines()[0].removeprefix("# yaml-language-server: $schema=")
@@ -48,7 +48,7 @@ def test_the_files_of_init_name_a_schema_that_accepts_them(user, ignored):
 
 def test_only_the_schemas_command_replaces_a_schema(user):
     file = Path(".schemas/gitops-rollout-policy.json")
-    user.has({"specs/chat.yaml": serving(), str(file): "{}"})
+    user.has({"specs/chat.yaml": model_server(), str(file): "{}"})
     user("init")
     assert file.read_text() == "{}"
     assert (run("schemas").code, file.read_text()) == (0, read_schema(POLICY))
@@ -84,8 +84,8 @@ def test_the_policy_schema_accepts_other_spellings_but_no_typo(spec, is_valid):
 def test_the_hook_refuses_a_file_that_conflicts_with_an_unchanged_one(user):
     (hook,) = yaml.safe_load((ROOT / ".pre-commit-hooks.yaml").read_text())
     command = [*hook["entry"].split()[1:], *hook["args"]]
-    user.has({"specs/chat.yaml": serving()})
+    user.has({"specs/chat.yaml": model_server()})
     user("init")
     assert run(*command).code == 0
-    user.write({"specs/copy.yaml": serving()})
+    user.write({"specs/copy.yaml": model_server()})
     assert run(*command).code == 3
