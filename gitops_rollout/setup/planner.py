@@ -583,7 +583,10 @@ class _Planner:
         declined = [key for key in servers if not chosen[key].is_usable]
         for key in declined:
             self._pass_through(source.specs.file(key), key, _explain_declined(pipeline, chosen.pop(key)))
-        canaries = {key: advice.describe_canary(each.subject, each.derived) for key, each in chosen.items()}
+        canaries = {
+            key: advice.describe_canary(each.subject, each.derived, is_remote=self._is_remote(fields))
+            for key, each in chosen.items()
+        }
         fields, shared, written = self._write_choices(fields, source, chosen, canaries)
         for key in sorted(source.specs.keys() - declined):
             live = describe_live(source.kinds[key.kind], source.specs[key], cluster)
@@ -651,7 +654,7 @@ class _Planner:
     ) -> tuple[Object, Object, dict[WorkloadKey, Choices]]:
         """Return the pipeline's settings, the fields of its default policy, and those of each workload."""
         is_ordered = "after" in fields or fields.get("name") in self.followed
-        complete = partial(complete_choices, is_automatic=self.request.automatic, is_ordered=is_ordered)
+        complete = partial(complete_choices, gate=self.request.gate, is_ordered=is_ordered)
         written = {key: complete(each.subject, each.choices, canaries[key]) for key, each in chosen.items()}
         # A default policy would also change the workloads that keep theirs.
         keeps_policies = source.policies.rollout_policies or any(

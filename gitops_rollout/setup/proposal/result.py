@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.short_form import SHORT_CAPACITY
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.parsing import read_settings
@@ -60,6 +61,13 @@ class Request:
     _refuses_downtime: bool = False
 
     @property
+    def gate(self) -> GateMode | None:
+        """The kind of gate that the user has asked for, if any."""
+        if self.automatic:
+            return GateMode.AUTOMATIC
+        return GateMode.ONCE if self.approves_once else None
+
+    @property
     def pipelines(self) -> Sequence[Pipeline]:
         """The existing pipelines."""
         return read_settings(self.settings).pipelines if self.settings else ()
@@ -88,6 +96,7 @@ class WorkloadProposal:
             "kind": self.key.kind,
             "name": self.key.name,
             "file": self.file or None,
+            "derived": canary.derived,
             "canary": bool(canary.steps),
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
