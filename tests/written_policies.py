@@ -10,8 +10,21 @@ from contextlib import contextmanager
 from unittest.mock import patch
 
 import pytest
+import yaml
 
-_FOLDERS = ("bench", "defaults", "manual", "node", "project", "sdk", "setup", "stories", "trial", "upgrade")
+_FOLDERS = (
+    "bench",
+    "commits",
+    "defaults",
+    "manual",
+    "node",
+    "project",
+    "sdk",
+    "setup",
+    "stories",
+    "trial",
+    "upgrade",
+)
 DERIVING = tuple(f"tests/{name}" for name in _FOLDERS)
 
 
@@ -31,6 +44,28 @@ def nothing_derived() -> Iterator[None]:
         patch.object(between_offers, "derive_standing_fields", lambda _subject: None),
     ):
         yield
+
+
+def write_out(workload, written=None, **fields):
+    """Return a RevisionRollout with the fields that `init -o json` shows as derived for a workload."""
+    spec = {
+        "workload": f"{workload['kind']}/{workload['name']}",
+        **workload["derived"],
+        "renames": "Accepted",
+    }
+    spec["checks"] = [
+        {"onFailure": "Rollback", **({"preset": check} if isinstance(check, str) else check)}
+        for check in spec.get("checks", ())
+    ]
+    for check in spec["checks"]:
+        is_probe = check["preset"] == "probe"
+        check.update({"compareAnswers": True, "loadTest": True} if is_probe else {"lowTraffic": "Pass"})
+    own = next(yaml.safe_load_all(written))["spec"] if written else {}
+    if gateway := spec.get("gateway", {}) | own.get("gateway", {}):
+        own["gateway"] = gateway
+    metadata = {"name": workload["name"], "namespace": workload["namespace"]}
+    document = {"apiVersion": "gitops-rollout.io/v1alpha1", "kind": "RevisionRollout", "metadata": metadata}
+    return yaml.safe_dump(document | {"spec": spec | own | fields})
 
 
 @pytest.hookimpl(wrapper=True)

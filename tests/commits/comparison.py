@@ -133,13 +133,18 @@ class Comparison:
         self._push(lambda commit: commit.before)
         options = ("--context", "test", "--apply", "--approve-once")
         # By default, `init` proposes downtime for a Deployment under Recreate. A commit may take that back.
-        defaults = self.user.init(*options, "--dry-run")["files"]
+        preview = self.user.init(*options, "--dry-run")
+        derived = {workload["namespace"]: workload["derived"] for workload in preview["workloads"]}
         proposal = self.user.init(*options, "--no-accept-downtime")
         commits = {result.commit.name: result.commit for result in self.results}
         for workload in proposal["workloads"]:
-            policy = yaml.safe_load(defaults[workload["file"]])
-            if commits.pop(policy["metadata"]["namespace"]).accepts_downtime:
-                if policy["spec"]["strategy"] != "Recreate":
+            policy = yaml.safe_load(preview["files"][workload["file"]])
+            commit = commits.pop(policy["metadata"]["namespace"])
+            if not commit.has_revision:  # only a first rollout would take its Service over
+                policy["spec"]["route"] = derived[workload["namespace"]]["route"]
+                self.user.write({workload["file"]: yaml.safe_dump(policy)})
+            if commit.accepts_downtime:
+                if derived[workload["namespace"]].get("strategy") != "Recreate":
                     policy["spec"]["capacity"] = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
                 self.user.write({workload["file"]: yaml.safe_dump(policy)})
         assert not commits

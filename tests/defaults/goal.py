@@ -108,10 +108,11 @@ def prepare(case):
 def play(case, simulation):
     """Yield the snapshots since the change. The revision stays as bad as it is, and nobody retries it."""
     world = simulation.world
-    if not case.writes_count:
-        world.controller.scale(case.replicas)
-    *_, changed = simulation.begin()
-    yield changed
+    for snapshot in simulation.begin():
+        if snapshot.actor == "source":
+            yield snapshot
+        elif not case.writes_count:
+            world.controller.scale(case.replicas)
     world.faults = Faults(**FAULTS[case.revision], low_traffic=int(not case.has_requests))
     yield from simulation._calm()
     simulation.conclude()
@@ -122,12 +123,10 @@ def find_faults(case):
     snapshots = list(play(case, simulation))
     world, first, last = simulation.world, snapshots[0].state, snapshots[-1].state
     must_end = case.revision == "good" and (case.spare_gpus or case.stopped_by_kubectl)
-    # Pods that crash after they were ready are missing under `kubectl apply` too.
-    excused = ("rollout-ends", *["update-respects-max-unavailable"] * (case.revision == "crashing"))
     found = [
         f"{each.invariant.id}: {each.description}"
         for each in dict.fromkeys(world.monitor.violations)
-        if each.invariant.id not in excused
+        if each.invariant.id != "rollout-ends"
     ]
     if case.revision != "good":
         is_promoted = any(snapshot.state.stable != first.stable for snapshot in snapshots)

@@ -3,7 +3,10 @@
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import load_published
 from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.planner.state.model import Accepted
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from gitops_rollout.source.derivation.derive import derive_policy
 from gitops_rollout.source.derivation.subject import Subject
@@ -63,6 +66,17 @@ def test_checks_of_a_step_add_to_the_derived_ones():
     first, last = derive(SERVING, others(SERVING, "ModelRoute", steps=steps)).policy.steps
     assert {check.name for check in first.checks} == {"probe", "evaluation"}
     assert {check.name for check in last.checks} == {"probe"}
+
+
+def test_storing_a_derived_policy_keeps_its_approval():
+    policy = derive(SERVING, others(SERVING, "ModelRoute"), has_metrics=True).policy.to_json()
+    stored = load_published(emit(policy).encode())[0]
+    assert Accepted("", {}, policy).policy_digest == Accepted("", {}, stored).policy_digest
+
+
+def test_routed_groups_on_an_old_kthena_do_not_recurse():
+    text = others(SERVING, "ModelRoute", capacity={"maxSurge": 0, "maxUnavailable": 1})
+    assert derive(SERVING, text, kthena=Kthena.V1_0).policy.gateway is not None
 
 
 def test_written_fields_win():

@@ -36,7 +36,6 @@ def test_gate_is_merged_with_git_and_the_abort_restores_stable(guide):
     assert replicas() == {"v0.10.1": 4, "v0.10.2": 1}
     # The commands run on the real clock, so shorten the wait for the route.
     guide.shell("echo '  timeouts: {drain: 0s}' >> specs/chat-rollout.yaml")
-    guide.shell("sed -i 's/cleanup: Deadline/cleanup: Merge/' specs/chat-rollout.yaml")
     guide.shell("git commit --quiet --all -m 'Do not drain' && git push --quiet origin HEAD")
     guide.shell("gitops-rollout once && gitops-rollout once && gitops-rollout gate approve chat")
     assert replicas() == {"v0.10.1": 4}

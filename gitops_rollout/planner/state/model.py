@@ -14,6 +14,7 @@ from datetime import timedelta
 from functools import cached_property, lru_cache
 from typing import Literal
 
+from gitops_rollout.api.documents.scalars import int_if_whole
 from gitops_rollout.api.json_values import Json, Object, text
 from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.gateway import Gateway
@@ -108,7 +109,9 @@ class Accepted:
 
         It covers the short form, so that approvals which earlier releases recorded stay valid.
         """
-        approved: Object = {**SHORT_POLICY.shorten(self.policy), "suspend": False}
+        # A policy that this pass has accepted has 2.0 where the stored one has 2.
+        stored = json.loads(json.dumps(self.policy), parse_float=lambda text: int_if_whole(float(text)))
+        approved: Object = {**SHORT_POLICY.shorten(stored), "suspend": False}
         if self.derived is not None and (capacity := self.derived.approvedCapacity) is not None:
             approved = with_field(without(approved, ("capacity",)), "capacity", capacity or None)
         gateway = self.parsed_policy.gateway

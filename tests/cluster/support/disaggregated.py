@@ -12,6 +12,7 @@ from tests.cluster.support.stage import Stage
 from tests.project.checkout import build_kustomization
 from tests.servers.gateways import GATEWAY, POOLS
 from tests.workloads.routes.pickers.fleet import KTHENA, role, serving
+from tests.written_policies import write_out
 
 CONTROLLER = "istio.io/gateway-controller"
 SIDECAR = {
@@ -43,11 +44,12 @@ def follow_init(team, server, namespace, monkeypatch, kthena):
     gitrepo.git(checkout, "remote", "set-url", "origin", "https://127.0.0.1:1/team/specs.git")
     monkeypatch.chdir(checkout)
     cluster = ("--kubeconfig", kubeconfig, "--context", "test", "--kthena", kthena)
-    result = run(
-        "init", *cluster, "--apply", "--deploy", "install", "--image", "registry.example.com/rollout:1"
-    )
+    deploy = ("--apply", "--deploy", "install", "--image", "registry.example.com/rollout:1")
+    result = run("init", *cluster, *deploy, "--spare-gpus", "64", "-o", "json")
     assert result.code == 0, result.out + result.err
-    team.commit({"chat-rollout.yaml": (checkout / "specs/chat-rollout.yaml").read_text()})
+    (workload,) = result.json["proposal"]["workloads"]
+    written = (checkout / workload["file"]).read_text() if workload["file"] else None
+    team.commit({"chat-rollout.yaml": write_out(workload, written, gate="Merge")})
     objects = build_kustomization(checkout / "install")
     install(server, [value for value in objects if value["kind"] != "Deployment"], team.folder)
     account = server.kubeconfig(service_account_token(server, OURS, OURS))

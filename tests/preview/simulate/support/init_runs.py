@@ -8,6 +8,7 @@ from gitops_rollout.setup.proposal.result import Request
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.project.checkout import ROOT
+from tests.written_policies import write_out
 
 _PIPELINE = {
     "name": "default",
@@ -35,7 +36,13 @@ def init_source(name):
     repository = MemoryRepository()
     checkout = SourceFiles(repository, repository.commit(files))
     proposal = propose(INIT_REQUESTS[name], checkout, lambda _settings: ClusterFacts())
-    files |= {path: content.encode() for path, content in proposal.files.items()}
+    (workload,) = proposal.workloads
+    fields = (
+        {"proof": "Cluster", "gate": "Once"}
+        if INIT_REQUESTS[name].approves_once
+        else {"cleanup": "Deadline", "soak": "10m"}
+    )
+    files["specs/chat-rollout.yaml"] = write_out(workload.to_json(), **fields).encode()
     before = files.pop(paths[0])
     manifests = {BEFORE: before, AFTER: before.replace(b"0.10.1", b"0.10.2")}
     return SimulatedSource(manifests, dict.fromkeys(manifests, paths[0]), files, Kthena.V1_0)
