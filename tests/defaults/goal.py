@@ -77,9 +77,9 @@ class Case:
 
     @property
     def has_known_fault(self):
-        """An autoscaled Deployment waits unless there is room for both revisions in full."""
-        is_short = self.spare_gpus < self.replicas and (self.spare_gpus or self.stopped_by_kubectl)
-        return self.kind == "Deployment" and self.is_autoscaled and self.revision == "good" and bool(is_short)
+        """An autoscaled Deployment cannot give up replicas of stable on a full cluster."""
+        is_short = not self.spare_gpus and self.stopped_by_kubectl > 0
+        return self.kind == "Deployment" and self.is_autoscaled and self.revision == "good" and is_short
 
     def source(self):
         count = self.replicas if self.writes_count else None
