@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import at, text
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
+from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.source.derivation import steps
 from gitops_rollout.source.derivation.canary import Canary
 from gitops_rollout.source.derivation.capacity import fit_capacity
@@ -67,7 +68,7 @@ def _list_strategies(subject: Subject) -> list[Strategy | None]:
     kind, spec = subject.kind, subject.spec
     if "strategy" in subject.written:
         return [subject.written["strategy"]]
-    if subject.parallel_kind.parallel is None:
+    if not strategy_traits(subject.parallel_kind).object_per_revision:
         return [None]
     if kind.needs_opt_in or not kind.splits:
         return [Strategy.PARALLEL]

@@ -125,7 +125,7 @@ def test_webhook_triggers_a_pass_before_the_interval_ends(team: Team) -> None:
 def test_running_pass_finishes_before_shutdown(team: Team, number: signal.Signals) -> None:
     for name in ("started", "go"):
         os.mkfifo(team.output / name)
-    gitrepo.install_hook(team.output, "pre-receive", "echo on > started; cat go; exit 0")
+    gitrepo.install_hook(team.output, "pre-receive", "mkdir held || exit 0; echo on > started; cat go")
     team.commit({"chat.yaml": serving()})
     service = start_process("run", "--config", write_webhook_settings(team))
     (team.output / "started").read_text()

@@ -79,7 +79,7 @@ def test_valid_settings_apply_without_a_restart_and_invalid_ones_are_refused(
 def test_a_pipeline_that_leaves_the_settings_finishes_its_pass(team: Team, tmp_path: Path) -> None:
     for name in ("started", "go"):
         os.mkfifo(team.output / name)
-    gitrepo.install_hook(team.output, "pre-receive", "echo on > started; cat go; exit 0")
+    gitrepo.install_hook(team.output, "pre-receive", "mkdir held || exit 0; echo on > started; cat go")
     team.commit({"chat.yaml": serving()})
     path = tmp_path / "settings.yaml"
     path.write_text(settings_text(team, team.output), encoding="utf-8")
