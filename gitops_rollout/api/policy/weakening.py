@@ -58,7 +58,10 @@ def find_weakenings(earlier: Iterable[Policy], new: Policy, counts: Thresholds) 
 
 
 def align_defaults(old: Policy, stored: Derivation | None, new: Policy, derived: Derivation | None) -> Policy:
-    """Give `old` the values of `new` where both leave a field out: nobody has weakened those."""
+    """Return `old` with the capacity and steps of `new`, if only their derived defaults differ.
+
+    Such a difference comes from the cluster or the workload's size, so it is not reported as a weakening.
+    """
     if derived is None:
         return old
     was_derived = stored.fields if stored is not None else {}
