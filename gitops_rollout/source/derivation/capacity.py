@@ -105,18 +105,12 @@ def _fit_room(subject: Subject, canary: Canary) -> Canary:
     needs_all = subject.is_autoscaled and subject.kind.splits and "strategy" not in subject.written
 
     def fits(option: Canary) -> bool:
-        added = Counter(_count_running(subject)) if needs_all else _added(kind, spec, option)
+        added = Counter(subject.running_counts) if needs_all else _added(kind, spec, option)
         return not option.surge.gpus or room.fits(own + added)
 
     chosen = _choose(subject, canary, found, fits)
     rivals = room.describe_rivals() if chosen.capacity.forbids_surge or chosen.lacks_room else ""
     return _with_note(chosen, rivals) if rivals else chosen
-
-
-def _count_running(subject: Subject) -> Thresholds:
-    kind, live = subject.parallel_kind, subject.cluster.workloads.get(subject.key)
-    running = kind.observed.read(live) if live is not None else None
-    return kind.counts((running or subject.spec).controls)
 
 
 def _fit_unknown_room(subject: Subject, canary: Canary, *, is_read: bool) -> Canary:

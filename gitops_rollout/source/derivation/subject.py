@@ -11,7 +11,7 @@ from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Deletion, GateMode, Proof, ReplicasFrom
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.workloads.autoscalers import targets
@@ -141,15 +141,19 @@ class Subject:
         return frozenset(self.kind.planned_components(self.spec.text, self.spec.controls))
 
     @cached_property
+    def running_counts(self) -> Thresholds:
+        """The replicas of each component in the cluster, or else in the spec."""
+        kind, live = self.parallel_kind, self.cluster.workloads.get(self.key)
+        running = kind.observed.read(live) if live is not None else None
+        return {**kind.counts(self.spec.controls), **(kind.counts(running.controls) if running else {})}
+
+    @cached_property
     def running_spec(self) -> Spec:
         """The spec with the workers that its planner runs now, if the steps will divide those."""
         kind, spec = self.parallel_kind, self.spec
         if not self.planned or not self.has_cluster_proof:
             return spec
-        live = self.cluster.workloads.get(self.key)
-        running = kind.observed.read(live) if live is not None else None
-        counts = {**kind.counts(spec.controls), **(kind.counts(running.controls) if running else {})}
-        totals = {name: max(1, counts[name]) for name in self.planned}
+        totals = {name: max(1, self.running_counts[name]) for name in self.planned}
         return replace(spec, controls=with_observed_counts(kind.with_counts(spec.controls, totals), totals))
 
 
