@@ -207,7 +207,7 @@ def _requests_restart(before: State, after: State) -> bool:
 def _describe_autoscaling(before: State, after: State) -> _Summary:
     """Describe how the commit follows or moves the autoscaler of a parallel rollout; empty if it does not."""
     old, new = before.autoscaling, after.autoscaling
-    if new is None or (old == new and before.accepted.controls == after.accepted.controls):
+    if new is None:
         return ""
     totals = observed_counts(after.accepted.controls)
     if totals != observed_counts(before.accepted.controls):
@@ -218,6 +218,11 @@ def _describe_autoscaling(before: State, after: State) -> _Summary:
             "unpinned": f"release {after.candidate} for its autoscaler",
             "moved": f"move its autoscaler to {after.candidate}",
         }[new.stage]
+    was_capped, capped = (
+        [graph.name for graph in state.graphs if graph.isCapped] for state in (before, after)
+    )
+    if was_capped != capped:
+        return f"cap {capped[0]} to make room" if capped else f"let {was_capped[0]} scale again"
     return Wording.AUTOSCALER if old != new else ""
 
 

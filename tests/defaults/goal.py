@@ -75,19 +75,14 @@ class Case:
             return 1
         return {"default": self.replicas // 4, "no surge": 1, "Recreate": self.replicas}[self.strategy]
 
-    @property
-    def has_known_fault(self):
-        """An autoscaled Deployment cannot give up replicas of stable on a full cluster."""
-        is_short = not self.spare_gpus and self.stopped_by_kubectl > 0
-        return self.kind == "Deployment" and self.is_autoscaled and self.revision == "good" and is_short
-
     def source(self):
         count = self.replicas if self.writes_count else None
         manifests = {
             name: dump(workload(self.kind, tag, count, **STRATEGIES[self.strategy])).encode()
             for name, tag in ((BEFORE, "a"), (AFTER, "b"))
         }
-        text = others(self.kind, self.way, *([autoscaler(self.kind)] if self.is_autoscaled else []))
+        autoscalers = [autoscaler(self.kind, min(2, self.replicas))] if self.is_autoscaled else []
+        text = others(self.kind, self.way, *autoscalers)
         return SimulatedSource(
             manifests,
             dict.fromkeys(manifests, "workload.yaml"),
@@ -108,6 +103,7 @@ def prepare(case):
 def play(case, simulation):
     """Yield the snapshots since the change. The revision stays as bad as it is, and nobody retries it."""
     world = simulation.world
+    world.load = case.replicas if case.is_autoscaled else world.load
     for snapshot in simulation.begin():
         if snapshot.actor == "source":
             yield snapshot

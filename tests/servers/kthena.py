@@ -188,7 +188,7 @@ class KthenaPlayer:
     def _run(self, pod: Pod, name: str, body: Any) -> None:
         """Act as the scheduler and the kubelet."""
         image = _image(pod.made_from)
-        if image not in self.unschedulable:
+        if image not in self.unschedulable or self._told.get(name):  # a running pod keeps its node
             self._say(name, body, ready=pod.ready and image not in self.stuck | self.crashing)
             return
         message = "0/2 nodes are available: 2 Insufficient nvidia.com/gpu."

@@ -70,7 +70,6 @@ def test_only_parallel_warns_of_an_object_that_names_the_deployment(tmp_path, ot
         ({"replicas": 2}, "NONE_READY"),
         ({"capacity": {"maxSurge": 1}}, "FIELD_INEFFECTIVE"),
         ({"renames": "Accepted"}, "FIELD_INEFFECTIVE"),
-        ({"replicasFrom": "Cluster", "proof": "Cluster"}, "POLICY_INVALID"),
     ],
 )
 def test_recreate_ignores_nothing_silently(tmp_path, fields, code):

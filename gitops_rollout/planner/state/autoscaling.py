@@ -37,3 +37,7 @@ class Autoscaling:
     """The autoscaled components. None until the cluster has been read."""
     stage: Literal["pinned", "unpinned", "moved"] = "pinned"
     """`pinned` while steps size the candidate, and `moved` once the user's autoscaler scales it."""
+    mayCap: bool = False  # noqa: N815
+    """Whether stable can be made to give up replicas. A rollout of an earlier release keeps its surge."""
+    wasCapped: bool = False  # noqa: N815
+    """Whether an object has been capped. A low count then says little about the load."""

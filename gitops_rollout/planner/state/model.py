@@ -252,6 +252,8 @@ class Graph:
     """The components whose replica counts are omitted because a scaling adapter owns them."""
     keepsCount: bool = False  # noqa: N815
     """Whether the accepted count stays published on this object, because no autoscaler owns it yet."""
+    isCapped: bool = False  # noqa: N815
+    """Whether `replicas` is also its autoscaler's maximum, because the steps need the room."""
     omittedLabels: tuple[str, ...] = ()  # noqa: N815
     """The labels that its pod templates are published without, so that the controller sets them.
 

@@ -9,11 +9,15 @@ autoscalers carry those numbers into the cluster:
     pinned     the user's autoscaler, a floor     a pin
     unpinned   the user's autoscaler, a floor     nothing, so its count stays
     moved      nothing, so its count stays        the user's autoscaler, a floor
-    rollback   the user's autoscaler, a floor     nothing, so its count stays
+    rollback   the user's autoscaler, a floor     nothing, or a pin if it has to give room back
 
 A floor replaces the minimum of the user's autoscaler. A pin is a generated HorizontalPodAutoscaler whose
 minimum equals its maximum. It leaves the cluster before the user's autoscaler arrives, so no object ever has
-two. The only count that is published is the zero of a ModelServing that is being shut down.
+two. The only count that is published is the zero of an object that has to stop.
+
+An autoscaler may keep more replicas than its floor. While the candidate's pods wait for that room, its
+object is capped: the floor is the maximum too. Under `Recreate`, both revisions have one object, so the
+stage is always `moved`.
 
 The total follows stable's count until the first merge, ignoring drops of less than half. Then it only grows,
 up to the autoscaler's maximum. A higher minimum in the source raises it, and a lower maximum cuts it.
@@ -46,6 +50,8 @@ class Size:
     """True for a pin, and False for a floor."""
     may_exceed: bool = False
     """Whether a pin leaves a higher count alone."""
+    is_ceiling: bool = False
+    """Whether a floor is the maximum too."""
 
 
 def autoscaled_components(kind: Kind, history: History, state: State) -> frozenset[str]:
@@ -82,6 +88,11 @@ def scaled_revision(state: State) -> str:
     return (state.candidate or "") if moved else state.stable
 
 
+def planned_count(state: State, revision: str | None, component: str) -> int:
+    """Return the replicas that the steps give a component. For stable, that is its autoscaler's floor."""
+    return graphs.replicas_of(state, revision).get(component, 0)
+
+
 def list_published_limits(kind: Kind, state: State) -> list[KeptField]:
     """Return the limits that replace those in the source, because they suit the revision that is scaled."""
     revision = (
@@ -113,7 +124,7 @@ def required_sizes(state: State) -> Iterator[Size]:
     for component, demand in sorted(state.autoscaling.components.items()):
         if demand is None or component not in observed_counts(state.accepted.controls):
             continue
-        if advancing and state.autoscaling.stage == "pinned":
+        if state.autoscaling.stage == "pinned" if advancing else state.autoscaling.wasCapped:
             # Two autoscalers whose targets select one pod both stop, so such a pin goes once it has acted.
             graph = state.graph(state.candidate)
             pins = _size(state, state.candidate, component, pinned=True)
@@ -127,12 +138,23 @@ def required_sizes(state: State) -> Iterator[Size]:
 
 def _size(state: State, revision: str, component: str, *, pinned: bool) -> Iterator[Size]:
     if replicas := graphs.replicas_of(state, revision).get(component):
-        yield Size(revision, graphs.graph_name_of(state, revision, component), component, replicas, pinned)
+        name = graphs.graph_name_of(state, revision, component)
+        is_capped = is_advancing(state) and any(graph.isCapped for graph in graphs.graphs_of(state, revision))
+        yield Size(revision, name, component, replicas, pinned, is_ceiling=is_capped)
+
+
+def cap(builder: PlanBuilder, revision: str | None) -> PlanBuilder:
+    """Limit one revision, or none, to the replicas that the steps give it."""
+    state, record = builder.state, builder.state.autoscaling
+    if record is not None and revision is not None:
+        record = replace(record, wasCapped=True)
+    capped = tuple(replace(graph, isCapped=graph.revision == revision) for graph in state.graphs)
+    return builder.with_state(graphs=capped, autoscaling=record)
 
 
 def forget_autoscaling(builder: PlanBuilder) -> PlanBuilder:
     """Drop the counts that were observed for a rollout."""
     accepted = builder.state.accepted
-    return builder.with_state(
+    return cap(builder, None).with_state(
         autoscaling=None, accepted=replace(accepted, controls=with_observed_counts(accepted.controls, {}))
     )

@@ -254,8 +254,8 @@ def graph_controls(kind: Kind, controls: Object, graph: Graph) -> Object:
     """Adapt the controls (the spec's fields that restart no pod, such as replicas) to one graph.
 
     It gets its own replica counts, no restart request that predates it (`Graph.restart`), and no count for a
-    component that a scaling adapter (`Graph.released`) or an autoscaler owns. Only a ModelServing that is
-    being shut down keeps its zero, which no autoscaler can set.
+    component that a scaling adapter (`Graph.released`) or an autoscaler owns. Only an object that has to
+    stop keeps its zero, which no autoscaler can set.
     """
     parallel = kind.parallel
     controls = revision_controls(kind, controls, graph.revision)
@@ -264,6 +264,9 @@ def graph_controls(kind: Kind, controls: Object, graph: Graph) -> Object:
         controls = parallel.with_replicas(controls, graph.replicas)
     if parallel is not None and graph.restart is not None and graph.restart == parallel.restart(controls):
         controls = parallel.without_restart(controls)
-    autoscaled = observed_counts(controls).keys() - ({WHOLE} if graph.stage == "leaving" else set())
+    ceiling = (graph.replicas or {}) if graph.isCapped else {}
+    kept = {name: min(count, ceiling.get(name, count)) for name, count in kept.items()}
+    is_stopped = graph.stage == "leaving" or ceiling.get(WHOLE) == 0
+    autoscaled = observed_counts(controls).keys() - ({WHOLE} if is_stopped else set())
     controls = kind.without_counts(controls, {*graph.released, *autoscaled})
     return kind.with_counts(controls, kept) if kept else controls

@@ -181,5 +181,5 @@ def follow_workload(
         autoscaler = targets.with_target_name(autoscaler, target, scale_target_name(object_name, component))
     for size in autoscaling.required_sizes(state):
         if size.component == component and not size.pinned and not target.scales_roles:
-            autoscaler = targets.with_minimum(autoscaler, target, size.replicas)
+            autoscaler = targets.with_minimum(autoscaler, target, size.replicas, is_exact=size.is_ceiling)
     return autoscaler

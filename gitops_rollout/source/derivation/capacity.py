@@ -59,7 +59,7 @@ def fit_capacity(subject: Subject, canary: Canary) -> Iterator[Canary]:
 def give_up_surge(subject: Subject) -> Derivation | None:
     """Return the stored derivation with the capacity that needs no spare GPU; None if there is no such."""
     stored = subject.earlier
-    if stored is None or not stored.complete or "capacity" in subject.written or _is_autoscaled(subject):
+    if stored is None or not stored.complete or "capacity" in subject.written or _has_adapters(subject):
         return None
     strategy = subject.written.get("strategy") or stored.spec.strategy
     if (
@@ -101,12 +101,8 @@ def _fit_room(subject: Subject, canary: Canary) -> Canary:
         own.update(kind.counts(spec.controls))
         found += f"; it is not running yet, and needs {canary.size.gpus} itself"
 
-    # An autoscaler may keep all of stable, so a workload with another strategy needs room for both in full.
-    needs_all = subject.is_autoscaled and subject.kind.splits and "strategy" not in subject.written
-
     def fits(option: Canary) -> bool:
-        added = Counter(subject.running_counts) if needs_all else _added(kind, spec, option)
-        return not option.surge.gpus or room.fits(own + added)
+        return not option.surge.gpus or room.fits(own + _added(kind, spec, option))
 
     chosen = _choose(subject, canary, found, fits)
     rivals = room.describe_rivals() if chosen.capacity.forbids_surge or chosen.lacks_room else ""
@@ -200,7 +196,11 @@ def _may_stop_first(subject: Subject) -> bool:
     """Return whether stable cannot give up a part of its replicas, and could stop as a whole."""
     kind, spec = subject.parallel_kind, subject.running_spec
     is_at_zero = not any(kind.counts(spec.controls).values()) and subject.wishes.accepts_downtime
-    return not _is_autoscaled(subject) and (is_at_zero or bool(undividable_workers(kind, spec)))
+    if subject.is_autoscaled:  # it would start stable again, unless both revisions have one object
+        is_running = subject.key in subject.cluster.workloads
+        is_recreated = _keeps_name(subject) and "strategy" not in subject.written
+        return is_running and is_recreated and bool(undividable_workers(kind, spec))
+    return not _has_adapters(subject) and (is_at_zero or bool(undividable_workers(kind, spec)))
 
 
 def _allows_downtime(subject: Subject) -> bool:
@@ -211,10 +211,10 @@ def _allows_downtime(subject: Subject) -> bool:
     return stops_all and not subject.wishes.refuses_downtime
 
 
-def _is_autoscaled(subject: Subject) -> bool:
+def _has_adapters(subject: Subject) -> bool:
+    """Return whether a graph has components that only the user's autoscaler can shrink."""
     controls = subject.running_spec.controls
-    adapted = subject.parallel_kind.adapter_components(controls) - observed_counts(controls).keys()
-    return subject.is_autoscaled or bool(adapted)
+    return bool(subject.parallel_kind.adapter_components(controls) - observed_counts(controls).keys())
 
 
 def _count_dispensable(subject: Subject) -> int:
@@ -235,7 +235,7 @@ def _list_limited(subject: Subject, canary: Canary, least: int = 0) -> Iterator[
     largest = max(_added(kind, spec, canary).values(), default=0)
     limits = [Capacity(max_surge=Amount(surge)) for surge in range(largest, 0, -1)]
     dispensable = max(_count_dispensable(subject), least, subject.wishes.spare_gpus is not None)
-    if dispensable and not subject.is_autoscaled:
+    if dispensable:
         limits.append(Capacity(max_surge=Amount(0), max_unavailable=Amount(int(dispensable))))
     for capacity in limits:
         limited = _with_capacity(subject, canary, capacity)
@@ -286,7 +286,7 @@ def _describe_limit(canary: Canary) -> str:
 
 def _explain_shortage(subject: Subject, canary: Canary) -> str:
     kind, spec = subject.parallel_kind, subject.running_spec
-    if _is_autoscaled(subject):
+    if _has_adapters(subject):
         return "an autoscaler decides when stable shrinks."
     if undividable_workers(kind, spec):
         is_planned = cluster_scaled_components(kind, spec.text, spec.controls)

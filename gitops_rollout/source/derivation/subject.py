@@ -149,8 +149,11 @@ class Subject:
 
     @cached_property
     def running_spec(self) -> Spec:
-        """The spec with the workers that its planner runs now, if the steps will divide those."""
+        """The spec with the replicas that its planner or autoscaler runs now, if the steps divide those."""
         kind, spec = self.parallel_kind, self.spec
+        if self.is_autoscaled and WHOLE in self.running_counts and self.key in self.cluster.workloads:
+            count = max(1, self.running_counts[WHOLE], *(each.minimum for each in self.autoscalers))
+            return replace(spec, controls=kind.with_counts(spec.controls, {WHOLE: count}))
         if not self.planned or not self.has_cluster_proof:
             return spec
         totals = {name: max(1, self.running_counts[name]) for name in self.planned}

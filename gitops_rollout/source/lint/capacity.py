@@ -44,8 +44,8 @@ def capacity_warnings(forecast: StepForecast) -> Iterator[Problem]:
 
 
 def _explain_surge(forecast: StepForecast) -> str:
-    if forecast.policy.replicas_from is ReplicasFrom.CLUSTER:
-        return "its autoscaler decides when stable shrinks, so a rollout still surges. Write maxSurge: 1"
+    if forecast.policy.replicas_from is ReplicasFrom.CLUSTER and WHOLE in forecast.counts:
+        return ""  # the autoscaler decides how many replicas there are to divide
     counts = forecast.kind.counts(forecast.spec.controls)
     workers = find_workers(forecast.kind, forecast.spec)
     names = [name for name in workers if counts[name] and not forecast.is_dividable(name)]

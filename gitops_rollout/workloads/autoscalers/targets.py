@@ -135,12 +135,13 @@ def with_target_name(autoscaler: Object, target: Target, name: str) -> Object:
     return with_at(autoscaler, ("spec", *target.path, "name"), name)
 
 
-def with_minimum(autoscaler: Object, target: Target, replicas: int) -> Object:
-    """Make an autoscaler keep at least this many replicas of a target, as far as its maximum allows."""
-    low, _ = _limit_fields(text(autoscaler.get("kind")))
+def with_minimum(autoscaler: Object, target: Target, replicas: int, *, is_exact: bool = False) -> Object:
+    """Make an autoscaler keep at least, or exactly, this many replicas, as far as its maximum allows."""
+    low, high = _limit_fields(text(autoscaler.get("kind")))
+    replicas = min(replicas, target.maximum or replicas)
     # KEDA goes down to `idleReplicaCount` whatever the minimum is.
-    section = without(section_of(autoscaler, target), ("idleReplicaCount",))
-    return with_section(autoscaler, target, with_at(section, low, min(replicas, target.maximum or replicas)))
+    section = with_at(without(section_of(autoscaler, target), ("idleReplicaCount",)), low, replicas)
+    return with_section(autoscaler, target, with_at(section, high, replicas) if is_exact else section)
 
 
 def with_limits(autoscaler: Object, target: Target, minimum: int, maximum: int) -> Object:

@@ -200,14 +200,11 @@ def _warn_of_pods(document: _Document) -> Iterator[Problem]:
 def check_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Yield the settings that a Deployment cannot follow."""
     name = spec.key.name
-    if policy.strategy is Strategy.RECREATE:
-        if policy.replicas_from is ReplicasFrom.CLUSTER:
-            message = "Recreate needs the replica count from the source; write strategy: Parallel"
-            yield problem("replicasFrom", "POLICY_INVALID", message)
-    elif policy.strategy is not Strategy.PARALLEL:
+    gang = read_count(at(spec.text, "spec", *manifest.GANG_MINIMUM), 1)
+    if policy.strategy not in (Strategy.PARALLEL, Strategy.RECREATE):
         message = "a Deployment supports the strategies Parallel and Recreate; write one of them"
         yield problem("strategy", "POLICY_INVALID", message)
-    elif (gang := read_count(at(spec.text, "spec", *manifest.GANG_MINIMUM), 1)) > 1:
+    elif policy.strategy is Strategy.PARALLEL and gang > 1:
         message = (
             f"Kubernetes refuses a step with fewer replicas than the gang's minCount, {gang}. Remove "
             "minCount, which then follows the replicas, or write strategy: Recreate"

@@ -1,9 +1,12 @@
 """Whole rollouts of a ModelServing that a HorizontalPodAutoscaler scales."""
 
+from types import SimpleNamespace
+
+import pytest
 import yaml
 
 from gitops_rollout.reconcile.report.workload_status import status_of
-from tests.cluster.autoscaling.scenario import COUNTED_WORKLOAD, HPA, NEW, OLD, WORKLOAD
+from tests.cluster.autoscaling.scenario import COUNTED_WORKLOAD, HPA, NEW, OLD, POLICY, WORKLOAD
 from tests.servers.autoscaling import HPAS
 
 
@@ -79,3 +82,30 @@ def test_limits_for_larger_groups_wait_until_the_autoscaler_moves(start):
     scenario.demand = 2
     assert (scenario.rest().sizes, scenario.autoscaler, maximum()) == ({NEW: 2}, (NEW, 1), 3)
     assert max(sizes.get(NEW, 0) for sizes in scenario.history) == 2
+
+
+@pytest.mark.parametrize("apply", [False, True])
+def test_autoscaler_that_keeps_stable_whole_gives_way_on_a_full_cluster(start, apply):
+    scenario = start(
+        {"policy.yaml": f"{POLICY}  capacity: {{maxSurge: 0, maxUnavailable: 1}}\n"}, apply=apply
+    )
+    stage, kthena = scenario.stage, scenario.stage.players[1]
+    scenario.hpa.wanted = lambda _: 4  # a metric of the whole service
+
+    def schedule():
+        kthena.unschedulable.clear()
+        sizes = scenario.sizes
+        if sum(sizes.values()) > 4 and sizes.get(NEW, 0) > placed[-1]:
+            kthena.unschedulable.add(NEW)
+        else:
+            placed.append(sizes.get(NEW, 0))
+
+    placed = [0]
+    stage.players.insert(1, SimpleNamespace(tick=schedule))
+    scenario.rest().offer()
+    while scenario.sizes.get(OLD):
+        scenario.step()
+    assert (scenario.rest().sizes, scenario.autoscaler) == ({NEW: 4}, (NEW, 2))
+    assert stage.live("HorizontalPodAutoscaler", "chat")["spec"]["maxReplicas"] == 9
+    assert [*dict.fromkeys(placed)] == [0, 1, 2, 3, 4]
+    scenario.assert_safe(capacity=3)

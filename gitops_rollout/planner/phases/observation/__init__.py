@@ -7,6 +7,7 @@ policy versions. Observations arrive as values; nothing here contacts a cluster.
 
 `start_errors` tells a pod that cannot start from a slow one. `waiting_for_room` postpones a rollout whose
 wait does harm. `protection` responds to lost pods, and `idle_replicas` keeps ready ones at work. `autoscaler`
-and `planned_totals` follow the replica counts of an autoscaler and of Dynamo's planners. `unplaced_stable`
-keeps stable's pending pods from blocking an abort in place.
+and `planned_totals` follow the replica counts of an autoscaler and of Dynamo's planners, and
+`autoscaler_stages` moves and caps the autoscaler. `unplaced_stable` keeps stable's pending pods from blocking
+an abort in place.
 """

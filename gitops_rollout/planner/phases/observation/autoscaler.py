@@ -1,4 +1,4 @@
-"""Follow the autoscaler of a workload during a parallel rollout, and move it to the candidate at the end.
+"""Follow the autoscaler of a workload during a parallel rollout.
 
 `strategies.autoscaling` describes the stages. The total is the number of replicas that the steps
 divide between stable and the candidate. It starts as stable's count and then grows with the load. It does not
@@ -12,12 +12,13 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.planner.allocation.publish import publish_replicas, publish_traffic, publish_weight
+from gitops_rollout.planner.phases.observation.autoscaler_stages import advance_stage, update_cap
 from gitops_rollout.planner.phases.settle import settle
 from gitops_rollout.planner.phases.source_spec import replica_ownership
 from gitops_rollout.planner.state import live_groups
 from gitops_rollout.planner.state.autoscaling import Autoscaling, Demand, LiveScale
 from gitops_rollout.planner.state.builder import PlanBuilder
-from gitops_rollout.planner.state.facts import LIVE, Fact, FactType, Observation
+from gitops_rollout.planner.state.facts import LIVE, Observation
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.planner.state.kept_fields import Limits
@@ -52,7 +53,8 @@ def follow_autoscaler(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanB
     if are_counts_current or before.candidate is None:
         builder = _resize(inputs, builder, record)
     is_state_observed = are_counts_current and builder.state == before
-    builder = _advance_stage(inputs, builder, is_state_observed=is_state_observed)
+    builder = advance_stage(inputs, builder, is_state_observed=is_state_observed)
+    builder = update_cap(inputs, builder, is_state_observed=is_state_observed)
     builder = _add_notes(inputs, builder, record)
     if builder.state == before:
         return builder
@@ -131,7 +133,7 @@ def _add_notes(inputs: PublishedPlanInput, builder: PlanBuilder, record: Autosca
     for name, scale in sorted(inputs.observation.scales.items()):
         if name in record.components and not scale.has_autoscaler:
             builder = builder.note("AUTOSCALER_MISSING", _describe_missing(inputs.key.name, name))
-    if builder.policy.capacity.max_surge is not None:
+    if builder.policy.capacity.max_surge is not None and not record.mayCap:
         builder = builder.note("AUTOSCALER_SURGE", _SURGE)
     return builder
 
@@ -156,7 +158,10 @@ def _start_record(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuild
     builder = autoscaling.forget_autoscaling(builder)
     if not names:
         return builder
-    return builder.with_state(autoscaling=Autoscaling(graph.revision, dict.fromkeys(sorted(names))))
+    may_cap = names == {WHOLE}  # a graph's component cannot be scaled to zero through its adapter
+    return builder.with_state(
+        autoscaling=Autoscaling(graph.revision, dict.fromkeys(sorted(names)), mayCap=may_cap)
+    )
 
 
 def _components_to_follow(kind: Kind, builder: PlanBuilder, revision: str) -> frozenset[str]:
@@ -258,24 +263,20 @@ def _estimate_during_steps(
     new_total = max(total, live.replicas)
     if autoscaling.is_advancing(state) and autoscaling.scaled_revision(state) == state.stable:
         # Stable shrinks as the candidate takes over traffic, so its growth counts from its lowest point.
-        if 0 < live.replicas < demand.lowest:
+        was_forced = state.autoscaling is not None and state.autoscaling.wasCapped
+        if 0 < live.replicas < demand.lowest and not was_forced:
             demand = replace(demand, lowest=live.replicas, total=total)
         new_total = max(new_total, _extrapolate(state, component, demand, live.replicas))
     return _within_limits(new_total, live), demand
 
 
-def _planned_count(state: State, revision: str | None, component: str) -> int:
-    """Return the replicas that the steps give a component. For stable, that is its autoscaler's floor."""
-    return graphs.replicas_of(state, revision).get(component, 0)
-
-
 def _count_needed(state: State, component: str, demand: Demand) -> int:
     """Return the replicas that stable needed at its lowest. Without a route, its floor lags a step behind."""
     total = observed_counts(state.accepted.controls).get(component, 0)
-    floor = _planned_count(state, state.stable, component)
+    floor = autoscaling.planned_count(state, state.stable, component)
     was_kept_up_by_floor = floor < total and demand.lowest * total <= floor * demand.total
     if was_kept_up_by_floor and not state.has_route:
-        left = total - _planned_count(state, state.candidate, component)
+        left = total - autoscaling.planned_count(state, state.candidate, component)
         return max(1, demand.total * left // total)
     return demand.lowest
 
@@ -291,13 +292,13 @@ def _extrapolate(state: State, component: str, demand: Demand, stable_count: int
     """
     if not 0 < demand.lowest < stable_count:
         return 0  # it has not grown, and an autoscaler takes minutes to follow a lower floor
-    if stable_count <= _planned_count(state, state.stable, component):
+    if stable_count <= autoscaling.planned_count(state, state.stable, component):
         return 0  # its floor explains the count
     by_growth = demand.total * stable_count // _count_needed(state, component, demand)
     stable_share = 100 - (state.published.weight or 0)
     if not state.has_route:
         # Every replica of either revision carries the same load.
-        by_share = stable_count + _planned_count(state, state.candidate, component)
+        by_share = stable_count + autoscaling.planned_count(state, state.candidate, component)
     elif stable_share:
         by_share = stable_count * 100 // stable_share
     else:
@@ -310,25 +311,3 @@ def _within_limits(total: int, live: LiveScale) -> int:
     if live.maximum:
         total = min(total, live.maximum)
     return max(total, live.minimum, 1)
-
-
-def _advance_stage(
-    inputs: PublishedPlanInput, builder: PlanBuilder, *, is_state_observed: bool
-) -> PlanBuilder:
-    """Move the autoscaler, in two commits, once the candidate has all replicas and stable needs none."""
-    state = builder.state
-    record = state.autoscaling
-    if record is None:
-        return builder
-    has_all_replicas = not any((state.partition or {}).values())
-    has_all_traffic = not state.has_route or state.published.weight == 100
-    if not (autoscaling.is_advancing(state) and has_all_replicas and has_all_traffic):
-        return builder.with_state(autoscaling=replace(record, stage="pinned"))
-
-    # Each stage must have reached the cluster before the next, so that no object has two autoscalers.
-    required_facts = (LIVE, Fact(FactType.ROUTABLE, state.candidate or ""))
-    if not is_state_observed or inputs.observation.missing(required_facts):
-        return builder
-    if record.stage == "pinned":
-        return builder.with_state(autoscaling=replace(record, stage="unpinned"))
-    return builder.with_state(autoscaling=replace(record, stage="moved"))

@@ -43,6 +43,8 @@ def undividable_workers(kind: Kind, spec: Spec, policy: Policy | None = None) ->
 
 def may_stop_stable(kind: Kind, policy: Policy, spec: Spec) -> bool:
     """Return whether accepted downtime would apply. It does not if an autoscaler would start stable again."""
+    if kind.parallel is not None and kind.parallel.keeps_name():
+        return True
     is_autoscaled = WHOLE in kind.counts(spec.controls) and policy.replicas_from is ReplicasFrom.CLUSTER
     adapted = kind.adapter_components(spec.controls)
     if policy.proof is Proof.CLUSTER:  # a planner stops with its graph, and its adapters can be removed

@@ -16,8 +16,9 @@ def find_budgets(kind: Kind, state: State) -> dict[str, Round]:
     capacity = state.accepted.parsed_policy.capacity
     # The replicas of a lost stable serve nothing, but may hold the GPUs that their successors need.
     frees_lost = state.lostStable and not capacity.keep_stable
-    # An autoscaler decides by itself when stable shrinks.
-    if not (capacity.forbids_surge or frees_lost) or state.has_former_sizes or state.autoscaling is not None:
+    if not (capacity.forbids_surge or frees_lost) or state.has_former_sizes:
+        return {}
+    if state.autoscaling is not None and not state.autoscaling.mayCap:
         return {}
     if state.is_waking and not state.stops_stable_first:
         return {}  # stable has nothing to give up

@@ -20,6 +20,7 @@ from gitops_rollout.preview.simulate.controllers.protocol import (
     SimulatedController,
 )
 from gitops_rollout.workloads.modelserving.observation.pod_labels import GROUP_LABEL
+from gitops_rollout.workloads.validation.names import workload_stem
 
 _UIDS_PER_OBJECT = 1_000_000
 """The size of the range of pod UIDs that is reserved for each object."""
@@ -55,7 +56,10 @@ class PerObjectController:
         by_name = {manifest.object_name: manifest for manifest in objects}
         for name in by_name:
             self._uid_ranges.setdefault(name, len(self._uid_ranges))
-            self._each.setdefault(name, self.make_controller())
+            if name not in self._each:
+                self._each[name] = self.make_controller()
+                if workload_stem(name) is not None:
+                    self._each[name].scale(1)  # the API server's default, whatever size stable has
         earlier = len(self.deaths)
         changed = [
             controller.tick([by_name[name]] if name in by_name else [])
@@ -136,7 +140,7 @@ class PerObjectController:
         return self._each[pod.graph].labels(replace(pod, uid=pod.uid % _UIDS_PER_OBJECT))
 
     def wanted(self, manifest: Manifest) -> Mapping[str, int]:
-        return self._prototype.wanted(manifest)
+        return self._each.get(manifest.object_name, self._prototype).wanted(manifest)
 
     def kept(self, manifest: Manifest) -> Mapping[str, int]:
         return self._prototype.kept(manifest)

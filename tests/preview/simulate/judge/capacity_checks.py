@@ -168,10 +168,9 @@ def _replicas_keep_to_capacity(world: World, state: State) -> str:
         published = snapshot.desired_replicas.get(pod.component, 0)
         if weight != 1:
             published = int(snapshot.weigh(snapshot.pods)[pod.component])
-        if pod.component in observed_counts(state.accepted.controls):  # its scaler may ask for more
-            published = min(
-                published, sum((graph.replicas or {}).get(pod.component, 0) for graph in state.graphs)
-            )
+        for name in {WHOLE, pod.component} & observed_counts(state.accepted.controls).keys():
+            # Its scaler may ask for more.
+            published = min(published, sum((graph.replicas or {}).get(name, 0) for graph in state.graphs))
         if published > desired + surge:
             return f"{pod.component} has {published} replicas, but capacity allows {desired + surge}"
     return ""
