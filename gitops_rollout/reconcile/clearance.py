@@ -16,7 +16,7 @@ from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.origin import find_origin
 from gitops_rollout.planner.state.pipeline_order import Clearance
-from gitops_rollout.planner.state.veto import Veto
+from gitops_rollout.planner.state.veto import Veto, VetoedValue
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord
 from gitops_rollout.reconcile.shared_values import Change
 from gitops_rollout.reconcile.trials import FAILURES, Outcome, Result, Trial, judge_veto
@@ -166,13 +166,11 @@ def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
     holding: list[Veto] = []
     earlier: list[Veto] = []
     for recorded in reversed(trial.other.state.vetoes if trial.other.state is not None else ()):
-        veto = _rename_fields(recorded, trial)
-        if not veto.matches(change.values) and not veto.matches(_translate(trial)):
-            continue
-        if _is_overruled(veto, trial):
-            continue
-        is_fix = not change.is_first and _may_be_fix(trial, veto)
-        (earlier if is_fix else holding).append(recorded)
+        renamed = _rename_fields(recorded, trial)
+        veto = renamed.narrow(value for value in renamed.values if _keeps(trial, renamed, value))
+        if veto is not None:
+            is_fix = not change.is_first and _may_be_fix(trial, veto)
+            (earlier if is_fix else holding).append(veto)
     return holding, earlier
 
 
@@ -188,18 +186,24 @@ def _translate(trial: Trial) -> FieldValues:
     return {own: value for own, value in values.items() if value is not None}
 
 
-def _is_overruled(veto: Veto, trial: Trial) -> bool:
-    """Return whether stable has the values because a person let a fix through, or has always had them."""
+def _keeps(trial: Trial, veto: Veto, value: VetoedValue) -> bool:
+    """Return whether a change has a rejected value that no person has let through in a fix."""
     change = trial.change
+    has_value = value.is_in(change.values) or value.is_in(_translate(trial))
     if change.is_first:  # it has no stable, so the other workload's counts
         stable = trial.other.state.stable if trial.other.state is not None else veto.revision
         is_accepted = veto.completed or stable != veto.revision
-        return is_accepted and veto.matches(trial.shared.read_revision(stable) or {})
-    if not veto.matches(change.stable_values):
-        return False
+        if is_accepted and value.is_in(trial.shared.read_revision(stable) or {}):
+            return False
+        # The removed field may have been the other workload's own.
+        return has_value and (not value.is_removal or veto.matches(change.values))
+    if value.is_in(change.values, change.stable_values):
+        return True
+    if not has_value or not value.is_in(change.stable_values):
+        return has_value
     former = filter(None, map(change.history.get, change.state.stables))
-    has_introduced = any(not veto.matches(change.workload.read_values(revision)) for revision in former)
-    return not has_introduced or veto.completed or _is_later(trial, change.stable.commit, veto)
+    has_introduced = any(not value.is_in(change.workload.read_values(revision)) for revision in former)
+    return has_introduced and not veto.completed and not _is_later(trial, change.stable.commit, veto)
 
 
 def _may_be_fix(trial: Trial, veto: Veto) -> bool:

@@ -16,16 +16,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Json
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
 from gitops_rollout.workloads.revisions.changed_fields import Field, FieldValues, align_names, compare_fields
 from gitops_rollout.workloads.revisions.history import History
 from gitops_rollout.workloads.revisions.record import Revision
+from gitops_rollout.workloads.revisions.spellings import Value
 
-Value = tuple[Json, ...] | None
-"""The value of a field; None if a spec lacks it."""
 EARLIER_ATTEMPTS = 30
 """How many of the other workload's attempts before our commit are searched for a value."""
 _MAX_COMMITS = 50

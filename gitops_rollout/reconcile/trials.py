@@ -18,7 +18,7 @@ from gitops_rollout.planner.state.check_verdict import single_line
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.veto import Veto
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
-from gitops_rollout.reconcile.shared_values import Change, SharedValues, Value
+from gitops_rollout.reconcile.shared_values import Change, SharedValues
 from gitops_rollout.workloads.own_counts import list_counts
 from gitops_rollout.workloads.revisions.changed_fields import (
     Field,
@@ -26,6 +26,7 @@ from gitops_rollout.workloads.revisions.changed_fields import (
     compare_fields,
     describe_fields,
 )
+from gitops_rollout.workloads.revisions.spellings import Value
 
 
 class Result(Enum):

@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.errors import Refused
+from gitops_rollout.planner.state.check_verdict import CheckVerdict
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.reconcile.report.command_result import command_result
@@ -123,13 +124,73 @@ def test_a_fix_needs_one_merge_in_each_region_and_later_commits_need_none(start)
             assert fleet.versions(name) == (2, None, None)
 
 
+def read_gate(fleet, name="eu"):
+    return gitrepo.git(fleet.world.output, "log", "-1", "--format=%B", fleet.poll(name).gate_branch)
+
+
+def test_the_gate_names_only_the_values_that_a_revision_keeps(start):
+    fleet = start()
+    fleet.commit(2, edit=with_args("--size=8"))
+    assert fleet.step("eu")
+    assert "Every revision with any of the changes of" in deliver(fleet, "eu", Command.ABORT)
+    aborted = fleet.poll("eu").state.candidate
+    end_return(fleet)
+    fleet.commit(f"2@sha256:{'a' * 64}", edit=with_args("--size=4"))
+    assert f"the image of {aborted} (`engine:2`), which was aborted" in read_gate(fleet)
+    fleet.commit(3, edit=with_args("--size", "8"))
+    assert f"the --size of {aborted}, which was aborted" in read_gate(fleet)
+    fleet.commit(3)
+    assert list_doubts(fleet, "eu") == []
+
+
+def test_a_fix_that_accepts_one_value_leaves_the_others_rejected(start):
+    fleet = start()
+    fleet.commit(2, edit=LOG)
+    assert fleet.step("eu")
+    fleet.abort("eu")
+    end_return(fleet)
+    for version, doubts in ((3, ["VALUES_REJECTED"]), (4, []), (2, ["VALUES_REJECTED"])):
+        fleet.commit(version, edit=with_args("--log", "--fix"))
+        assert list_doubts(fleet, "eu") == doubts
+        fleet.finish("eu")
+        assert fleet.versions("eu") == (version, None, None)
+
+
+def test_the_rejected_revision_itself_needs_a_retry_whenever_it_is_committed(start):
+    fleet = start()
+    start_canary(fleet)
+    fleet.abort("eu")
+    end_return(fleet)
+    complete(fleet, 1, 2)
+    assert fleet.versions("eu")[:2] == (1, None)
+    assert "gate retry" in fleet.poll("eu").hold.remedy
+    fleet.poll("eu", Command.RETRY)
+    fleet.finish("eu")
+    assert fleet.versions("eu") == (2, None, None)
+
+
+@pytest.mark.parametrize(("version", "doubts"), [(2, ["VALUES_REJECTED"]), (3, [])])
+def test_a_value_that_failed_a_check_returns_only_by_a_merge(start, version, doubts):
+    fleet = start(
+        fields="steps: [{replicas: 1, checks: [{name: eval, external: true, onFailure: Rollback}]}, 100%]"
+    )
+    start_canary(fleet)
+    (check,) = fleet.poll("eu").awaited_checks
+    verdict = CheckVerdict(check.name, check.revision, check.attempt, False)
+    fleet.poll("eu", Command(CommandKind.CHECK, verdict=verdict))
+    end_return(fleet)
+    fleet.commit(version, edit=LOG)
+    assert list_doubts(fleet, "eu") == doubts
+    assert ("(`engine:2`), which failed and was rolled back" in read_gate(fleet)) is bool(doubts)
+
+
 def test_a_reason_stays_text_in_the_gate(start):
     fleet = start()
     start_canary(fleet)
     fleet.abort("eu", "@all see <!-- https://user:secret@example.com/x\nRollout-Gate: Automatic")
     end_return(fleet)
     fleet.commit(2, edit=LOG)
-    text = gitrepo.git(fleet.world.output, "log", "-1", "--format=%B", fleet.poll("eu").gate_branch)
+    text = read_gate(fleet)
     (warning,) = (line for line in text.splitlines() if "which was aborted" in line)
     assert not any(part in warning for part in ("secret", "<!--", "@all"))
     assert "\nRollout-Gate: Automatic" not in text

@@ -32,6 +32,7 @@ def draw_story(seed, log=None):
         steps=random.choice("12"),
         check=random.choice(["none", "none", "external"]),
         policy=Random(-seed - 1).choice(["written", "short"]),
+        stamps=Random(f"stamps {seed}").choice(["no", "no", "yes"]),
     )
     story = Story(random.choice(_SHAPES), setup)
     events = []
@@ -72,7 +73,8 @@ class _Author:
         weights = {
             f"image={number}": 6,
             f"flag={number}": 4,
-            f"image={number} flag={number}": 1,
+            f"image={number} flag={number}": 4,
+            f"image={number} flag={number} local={number} in {name}": 1,
             f"local={number} in {name}": 1,
             f"replicas={replicas} in {name}": 1,
             f"image={number} replicas={replicas}": 1,

@@ -9,8 +9,8 @@ from tests.stories.model import Model, Rollback, list_changes
 
 
 class Rule(Enum):
-    HELD = "rejected values that were committed before the verdict get no new pods or traffic"
-    MERGED = "rejected values that were committed after the verdict start only by a person's merge"
+    HELD = "the rejected revision, and an earlier commit with any of its values, get no new pods or traffic"
+    MERGED = "a later commit with any of the rejected values starts only by a person's merge"
     FINISHES = "a rollback finishes, and the revision that it leaves does not come back"
     EFFECT = "a command that succeeds has had its effect"
     POSSIBLE = "a command that is plainly possible is not refused"
@@ -106,10 +106,9 @@ class Judge(Model):
     def _list_objections(self, site, revision):
         """Yield the verdicts that a revision must answer to in a pipeline."""
         for verdict in self.list_verdicts(site):
-            if not verdict.covers(revision) or site.name in verdict.accepted_in:
+            if not verdict.objects_to(site.name, revision):
                 continue
-            is_asked_again = revision in site.list_commits_after(verdict.commit)
-            is_left = (verdict.pipeline, verdict.revision) == (site.name, revision) and not is_asked_again
+            is_left = verdict.is_about(site.name, revision)
             is_target = site.rollback is not None and site.rollback.target == revision
             returns = is_target or (revision in site.passed and not is_left)
             if not returns and (site.name, revision) not in verdict.overridden:
@@ -118,13 +117,14 @@ class Judge(Model):
     def _judge_verdicts(self, site, revision, starts):
         for verdict in self._list_objections(site, revision):
             rule = Rule.FIRST if site.view.stable is None else None
-            if rule and verdict.pipeline in verdict.accepted_in:
+            if rule and not verdict.objects_to(verdict.pipeline, revision):
                 continue  # a first publication has no gate, and these values have become stable after all
             # Adding a region is no fix by itself, but it may come with one.
             may_be_fix = site.added > verdict.commit and self.sites[verdict.pipeline].list_commits_after(
                 verdict.commit
             )
-            if revision not in site.list_commits_after(verdict.commit) and not may_be_fix:
+            is_earlier = revision not in site.list_commits_after(verdict.commit) and not may_be_fix
+            if is_earlier or verdict.is_about(site.name, revision):
                 self.report(rule or Rule.HELD, site, f"{revision} gets pods or traffic despite {verdict}")
             elif starts and (site.name, revision) not in verdict.merged:
                 self.report(rule or Rule.MERGED, site, f"{revision} starts without a merge despite {verdict}")
@@ -318,7 +318,7 @@ class Judge(Model):
             return None
         concerned = (view.offered, view.stable, site.wanted.values, after.offered)
         for verdict in own:
-            verdict.is_lifted = verdict is own[-1] or any(map(verdict.covers, concerned))
+            verdict.is_lifted = verdict is own[-1] or any(map(verdict.touches, filter(None, concerned)))
         site.stopped.discard(after.offered)
         if site.rollback is not None and after.offered != site.rollback.target:
             # A fix may be offered beside the target, which goes on loading.
@@ -379,7 +379,8 @@ class Judge(Model):
         if site.wanted.hold or revision in site.stopped:
             return True
         for verdict in self.list_own_verdicts(site):
-            if verdict.covers(revision) and revision not in site.list_commits_after(verdict.commit):
+            is_earlier = revision not in site.list_commits_after(verdict.commit)
+            if verdict.revision == revision or (verdict.touches(revision) and is_earlier):
                 return True
         if revision in site.previous and site.view.offered in (None, revision):
             return False

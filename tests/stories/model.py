@@ -23,8 +23,8 @@ class Verdict:
     commit: int
     """The number of the newest source commit at the time."""
     is_lifted: bool = False
-    accepted_in: set = field(default_factory=set)
-    """The pipelines in which a revision with the values has become stable anyway."""
+    accepted: set = field(default_factory=set)
+    """Pairs of a pipeline and one of the values, if a revision with it has become stable there anyway."""
     overridden: set = field(default_factory=set)
     """Pairs of a pipeline and the revision that `promote --override` let through there."""
     merged: set = field(default_factory=set)
@@ -35,6 +35,18 @@ class Verdict:
 
     def touches(self, revision):
         return not self.values.isdisjoint(revision._asdict().items())
+
+    def is_about(self, pipeline, revision):
+        return (self.pipeline, self.revision) == (pipeline, revision)
+
+    def accept(self, pipeline, revision):
+        self.accepted.update((pipeline, value) for value in self.values & set(revision._asdict().items()))
+
+    def objects_to(self, pipeline, revision):
+        """Return whether a revision has any of the values that a pipeline has not accepted."""
+        return any(
+            (pipeline, value) not in self.accepted for value in self.values & set(revision._asdict().items())
+        )
 
     def __str__(self):
         return f"the {self.kind} of {self.revision} in {self.pipeline}"
@@ -137,8 +149,8 @@ class Model:
     def reject(self, kind, site, revision, baseline):
         verdict = Verdict(kind, site.name, revision, list_changes(baseline, revision), self.commit)
         for other in self.sites.values():
-            if other is not site and verdict.covers(other.view.stable):
-                verdict.accepted_in.add(other.name)
+            if other is not site and other.view.stable is not None:
+                verdict.accept(other.name, other.view.stable)
         self.verdicts.append(verdict)
 
     def record_view(self, site, view):
@@ -175,5 +187,4 @@ class Model:
         if rollback and rollback.target == new:
             site.rollback = None
         for verdict in self.verdicts:
-            if verdict.covers(new):
-                verdict.accepted_in.add(site.name)
+            verdict.accept(site.name, new)

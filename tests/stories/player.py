@@ -101,6 +101,13 @@ class Player:
 
     def _commit(self, wanted):
         source = self.fleet.source
+        before = self.commits[-1] if self.commits else wanted
+        if self.fleet.setup.stamps == "yes":
+            is_changed = any(own.values[:3] != wanted[name].values[:3] for name, own in before.items())
+            stamp = len(self.commits) if is_changed else next(iter(before.values())).values.stamp
+            wanted = {
+                name: own._replace(values=own.values._replace(stamp=stamp)) for name, own in wanted.items()
+            }
         source.commit(dict.fromkeys(source.files) | render_source(self.fleet.setup, wanted))
         self.commits.append(wanted)
         self.judge.record_commit(wanted, self.after)

@@ -91,7 +91,7 @@ def _read_template(workload):
 
 
 def _read_values(workload):
-    return Values.read(_read_template(workload)["spec"]["containers"][0])
+    return Values.read(_read_template(workload))
 
 
 def _read_labels(workload):

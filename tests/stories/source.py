@@ -9,21 +9,26 @@ import yaml
 
 from tests.reconcile.support.deployments import deployment
 
+_STAMP = "example.com/commit"
+
 
 class Values(NamedTuple):
-    """The contents of a revision. `flag` is set in the base, and `local` in one overlay."""
+    """The contents of a revision. `flag` and `stamp` are set in the base, and `local` in one overlay."""
 
     image: int = 1
     flag: int = 0
     local: int = 0
+    stamp: int = 0
 
     def __str__(self):
         return "(" + " ".join(f"{name}={value}" for name, value in self._asdict().items() if value) + ")"
 
     @classmethod
-    def read(cls, container):
-        flag = container["args"][0].partition("=")[2]
-        return cls(int(container["image"].partition(":")[2]), int(flag), int(container["env"][0]["value"]))
+    def read(cls, template):
+        container = template["spec"]["containers"][0]
+        image, flag = container["image"].partition(":")[2], container["args"][0].partition("=")[2]
+        stamp = template["metadata"].get("annotations", {}).get(_STAMP, 0)
+        return cls(*map(int, (image, flag, container["env"][0]["value"], stamp)))
 
 
 class Wanted(NamedTuple):
@@ -42,7 +47,7 @@ def kind_of(setup):
 def render_source(setup, wanted):
     """Return the files of a commit, given `Wanted` for each pipeline."""
     shared = next(iter(wanted.values())).values
-    base = {"chat.yaml": _workload(setup, shared.image if setup.tags == "base" else 0, shared.flag)}
+    base = {"chat.yaml": _workload(setup, shared if setup.tags == "base" else shared._replace(image=0))}
     if setup.strategy == "Routed":
         spec = {"selector": {"app": "chat"}, "ports": [{"port": 80, "targetPort": 8000}]}
         base["service.yaml"] = _object("v1", "Service", spec)
@@ -58,8 +63,11 @@ def _object(version, kind, spec):
     return {"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}
 
 
-def _workload(setup, image, flag):
+def _workload(setup, values):
+    image, flag, _, stamp = values
     value = deployment(f"engine:{image}", args=[f"--flag={flag}"], env=[{"name": "LOCAL", "value": "0"}])
+    if stamp:
+        value["spec"]["template"]["metadata"]["annotations"] = {_STAMP: str(stamp)}
     if kind_of(setup) == "Deployment":
         return value
     role = {"name": "server", "replicas": 1, "workerReplicas": 0, "entryTemplate": value["spec"]["template"]}

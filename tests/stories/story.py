@@ -31,6 +31,8 @@ class Setup:
     """`external` adds a check to the first step."""
     policy: str = "written"
     """`short` leaves out the fields that are derived with the same value."""
+    stamps: str = "no"
+    """`yes` lets CI write the number of each commit that changes the workload into a pod annotation."""
     kustomize: str = "stand-in"
     """`real` runs the program."""
 

@@ -27,6 +27,24 @@ STORIES = {
         finish staging
         approve us
     """,
+    "stamp_of_a_later_commit_does_not_lift_an_abort": """
+        pipelines staging, eu after staging, us after staging
+        with gate=Automatic stamps=yes
+        commit image=2
+        finish staging
+        abort eu
+        commit flag=3
+        wait
+        finish
+    """,
+    "queued_commit_that_changes_one_of_two_values_stays_held": """
+        pipelines prod
+        commit image=2 flag=2
+        finish
+        commit image=3
+        rollback prod --now
+        finish
+    """,
     "commit_after_an_abort_needs_a_merge_if_it_keeps_the_image": """
         pipelines prod
         with gate=Automatic
@@ -212,13 +230,15 @@ STORIES = {
         commit flag=4
         finish
     """,
-    "aborted_image_that_is_committed_again_needs_a_merge_in_each_pipeline": """
+    "aborted_revision_that_is_committed_again_needs_a_retry": """
         pipelines staging, eu after staging
         with gate=Automatic
         commit image=2
         abort staging
         commit image=3
         revert
+        finish
+        retry staging
         finish
     """,
     "new_region_does_not_start_on_a_tag_that_staging_has_skipped": """

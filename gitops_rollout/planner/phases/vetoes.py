@@ -1,9 +1,9 @@
-"""Record and lift the vetoes of `abort` and `rollback`, and apply them to this pipeline's revisions.
+"""Record and lift the vetoes of stopped rollouts, and apply them to this pipeline's revisions.
 
 `state.veto` has the rule. Other pipelines read the same records, in `reconcile.clearance`.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from typing import Literal
@@ -27,25 +27,47 @@ MAX_VETOES = 20
 def record(
     inputs: PlanInput, builder: PlanBuilder, command: Literal["abort", "rollback"], rejected: str, *good: str
 ) -> PlanBuilder:
-    """Veto the values by which `rejected` differs from all `good` revisions, or else from the first."""
+    """Veto the values that `rejected` has introduced since the `good` revisions."""
     state = builder.state
-    new = builder.history.get(rejected)
-    olds = [old for old in map(builder.history.get, good) if old is not None and old != new]
-    if new is None or not olds:
+    if (vetoed := _list_introduced(inputs, builder, rejected, *good)) is None:
         return builder
-    values = _read_values(inputs, new, like=olds[0])
-    differences = [compare_fields(_read_values(inputs, old, like=new), values) for old in olds]
-    fields = frozenset.intersection(*differences) or differences[0]
-    vetoed = tuple(VetoedValue.read(values, field) for field in sorted(fields))
-    if (earlier := state.veto_of(new.id)) is not None and {*earlier.values} <= {*vetoed}:
-        vetoed = earlier.values  # more values would hold fewer revisions
-    veto = Veto(new.id, state.attempt, command, vetoed)
+    if (earlier := state.veto_of(rejected)) is not None:
+        fields = set(earlier.fields)
+        vetoed = (*earlier.values, *(value for value in vetoed if value.parsed_field not in fields))
+    veto = Veto(rejected, state.attempt, command, vetoed)
     if inputs.command is not None:
         name = inputs.command.by.partition(" <")[0]
         reason = single_line(mask_text(inputs.command.reason))
         veto = replace(veto, commit=inputs.command.source_head, by=single_line(name), reason=reason)
-    others = [other for other in state.vetoes if other.revision != new.id]
+    others = [other for other in state.vetoes if other.revision != rejected]
     return date_vetoes(inputs, builder.with_state(vetoes=(*others, veto)[-MAX_VETOES:]))
+
+
+def _list_introduced(
+    inputs: PlanInput, builder: PlanBuilder, rejected: str, *good: str
+) -> tuple[VetoedValue, ...] | None:
+    """Return the values by which `rejected` differs from all `good` revisions, or else from the first."""
+    new = builder.history.get(rejected)
+    olds = [old for old in map(builder.history.get, good) if old is not None and old != new]
+    if new is None or not olds:
+        return None
+    values = _read_values(inputs, new, like=olds[0])
+    before = [_read_values(inputs, old, like=new) for old in olds]
+    differences = [compare_fields(old, values) for old in before]
+    fields = frozenset.intersection(*differences) or differences[0]
+    return tuple(VetoedValue.read(before[0], values, field) for field in sorted(fields))
+
+
+def record_failure(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Remember the values of a failed revision, whose own rejection ends because the source has another."""
+    state, rejected = builder.state, builder.state.rejected
+    if rejected is None or rejected.why != "failed" or rejected.revision in state.stables:
+        return builder
+    if not (values := _list_introduced(inputs, builder, rejected.revision, state.stable)):
+        return builder
+    others = [other for other in state.failures if other.revision != rejected.revision]
+    failure = Veto(rejected.revision, rejected.attempt, "failure", values)
+    return builder.with_state(failures=(*others, failure)[-MAX_VETOES:])
 
 
 def record_rollback(inputs: PlanInput, builder: PlanBuilder, target: str) -> PlanBuilder:
@@ -99,8 +121,10 @@ def date_vetoes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 
 
 def lift(builder: PlanBuilder, lifted: Iterable[Veto | None]) -> PlanBuilder:
-    removed = set(lifted)
-    return builder.with_state(vetoes=tuple(veto for veto in builder.state.vetoes if veto not in removed))
+    removed = {veto.revision for veto in lifted if veto is not None}
+    return builder.with_state(
+        vetoes=tuple(veto for veto in builder.state.vetoes if veto.revision not in removed)
+    )
 
 
 def mark_completed(builder: PlanBuilder, revision: str) -> PlanBuilder:
@@ -111,50 +135,66 @@ def mark_completed(builder: PlanBuilder, revision: str) -> PlanBuilder:
 
 
 def list_matching(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> list[Veto]:
-    """Return the vetoes whose values a revision has, newest first."""
+    """Return the vetoes that apply to a revision here, or of which it has all values, newest first."""
     if not builder.state.vetoes:
         return []
     values = _read_values(inputs, revision)
-    return [
-        veto
-        for veto in reversed(builder.state.vetoes)
-        if veto.revision == revision.id or veto.matches(values)
-    ]
+    named = {revision.id, *(veto.revision for veto in list_applying(inputs, builder, revision))}
+    return [veto for veto in reversed(builder.state.vetoes) if veto.revision in named or veto.matches(values)]
 
 
 def list_applying(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> list[Veto]:
-    """Leave out the matching vetoes that a person has overruled, by rolling out a fix with those values."""
+    """Return the vetoes of which a revision keeps any value, newest first, each with only those values."""
+    return _narrow(inputs, builder, revision, builder.state.vetoes)
+
+
+def _narrow(
+    inputs: PlanInput, builder: PlanBuilder, revision: Revision, vetoes: Sequence[Veto]
+) -> list[Veto]:
+    """Leave out the values that stable has too, because a person has rolled out a fix with them."""
     state = builder.state
-    matching = list_matching(inputs, builder, revision)
-    if not matching or revision.id in state.stables:
+    if not vetoes or revision.id in state.stables:
         return []
     stable = builder.history[state.stable]
-    in_stable = list_matching(inputs, builder, stable)
-    overruled = [
-        veto
-        for veto in in_stable
-        if veto.completed or (veto.revision != stable.id and _is_later(inputs, stable.commit, veto))
-    ]
-    return [veto for veto in matching if veto not in overruled]
+    values, running = _read_values(inputs, revision), _read_values(inputs, stable, like=revision)
+    narrowed = []
+    for veto in reversed(vetoes):
+        is_fix = veto.revision != stable.id and _is_later(inputs, stable.commit, veto)
+        is_accepted = (
+            is_fix or veto.completed or veto.command == "failure" or state.veto_of(stable.id) is None
+        )
+        kept = (
+            value
+            for value in veto.values
+            if value.is_in(values, running) or (not is_accepted and value.is_in(values))
+        )
+        narrowed.append(veto if veto == state.veto_of(revision.id) else veto.narrow(kept))
+    return [*filter(None, narrowed)]
 
 
 def list_holding(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> list[Veto]:
-    """Return the applying vetoes that came after the revision's commit."""
+    """Return the applying vetoes that came after the revision's commit, or are about that very revision."""
     applying = list_applying(inputs, builder, revision)
     if not applying:
         return []
     state = builder.state
     is_pending = revision.id in (state.offered, *(entry.revision for entry in state.queued))
     commit = find_origin(state, revision).commit if is_pending else inputs.find_change()
-    return [veto for veto in applying if not _is_later(inputs, commit, veto)]
+    own = state.veto_of(revision.id)
+    return [veto for veto in applying if veto == own or not _is_later(inputs, commit, veto)]
 
 
 def find_clearance(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> Clearance:
     """Judge a pending revision, or the source's, by this pipeline's vetoes."""
     state = builder.state
-    applying = list_applying(inputs, builder, revision)
-    if not applying or (state.runs_candidate and revision.id == state.candidate):
+    if state.runs_candidate and revision.id == state.candidate:
         return Clearance()
+    applying = list_applying(inputs, builder, revision)
+    if not applying:
+        # While nothing serves, another try can do no harm, and waiting for a person does.
+        is_down = state.brokenStable or state.lostStable or state.is_waking
+        failed = _narrow(inputs, builder, revision, () if is_down else state.failures)
+        return Clearance(veto=failed[0].describe() if failed else "")
     cause = f"{inputs.installation}/failed"
     promoted = state.approvals.promotion
     is_overridden = promoted is not None and revision.id == state.offered and cause in promoted.pipelines

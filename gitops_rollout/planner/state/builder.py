@@ -281,6 +281,7 @@ class _StateChanges(TypedDict, total=False):
     kept: tuple[KeptField, ...]
     queued: tuple[model.Origin, ...]
     vetoes: tuple[Veto, ...]
+    failures: tuple[Veto, ...]
     vetoedOffer: VetoedOffer | None
     unplacedStable: dict[str, int]
 

@@ -567,6 +567,8 @@ class State:
     """Stable's unready replicas that its controller takes for ready, if they limit the due gate."""
     vetoes: tuple[Veto, ...] = ()
     """The changes that people have aborted or rolled back, oldest first."""
+    failures: tuple[Veto, ...] = ()
+    """The changes that were rolled back automatically, and that the source has moved on from."""
     vetoedOffer: VetoedOffer | None = None  # noqa: N815
     """Set while a veto, here or in another pipeline, lets only a person start the offered revision."""
     unplacedStable: dict[str, int] = field(default_factory=dict)  # noqa: N815

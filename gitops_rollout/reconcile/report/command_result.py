@@ -92,9 +92,10 @@ def _describe_outcome(workload: WorkloadReport, state: State, command: Command |
     veto = state.veto_of(stopped) if is_abort else _find_rollback_veto(state)
     if veto is None:
         return serving
+    any_of = "any of " if veto.has_several_changes else ""
     lift = "resume" if state.held is not None and not is_abort else "gate retry"
     return (
-        f"{serving}\nEvery revision with {veto.describe_values()} is held,\n"
+        f"{serving}\nEvery revision with {any_of}{veto.describe_values()} is held,\n"
         "also in pipelines beside or after this one. A later commit needs a merge.\n"
         f"To lift the hold:\n  gitops-rollout {lift} {workload_ref(workload.key)}"
     )

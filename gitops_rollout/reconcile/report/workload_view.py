@@ -12,6 +12,7 @@ from enum import StrEnum
 from typing import assert_never
 
 from gitops_rollout.api.failures import Failure
+from gitops_rollout.api.images import Image
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.targets import Target
@@ -305,6 +306,5 @@ def _describe_images(old: tuple[str, ...], new: tuple[str, ...]) -> list[str]:
 
 def split_image(image: str) -> tuple[str, str]:
     """Return an image's name without its registry, and its tag or else the start of its digest."""
-    reference, _, digest = image.partition("@")
-    name, _, tag = reference.rpartition("/")[2].partition(":")
+    name, tag, digest = Image.parse(image)
     return name, tag or digest.rpartition(":")[2][:12] or "latest"

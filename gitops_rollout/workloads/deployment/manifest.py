@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from functools import cache
 
+from gitops_rollout.api.images import Image
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
 from gitops_rollout.api.semantics.canonical import canonicalize, fold_aliases_unless_conflicting
 from gitops_rollout.api.semantics.go_types import POD_TEMPLATE, Table, TypeRef, core_types
@@ -229,6 +230,5 @@ def _list_defaults(struct: str, value: Object) -> Object:
 
 
 def _default_pull_policy(image: str) -> str:
-    name, _, digest = image.partition("@")
-    _, _, tag = name.rpartition("/")[2].partition(":")
+    _, tag, digest = Image.parse(image)
     return "Always" if tag == "latest" or not (tag or digest) else "IfNotPresent"

@@ -102,9 +102,7 @@ def test_autoscaler_that_keeps_stable_whole_gives_way_on_a_full_cluster(start, a
 
     placed = [0]
     stage.players.insert(1, SimpleNamespace(tick=schedule))
-    scenario.rest().offer()
-    while scenario.sizes.get(OLD):
-        scenario.step()
+    scenario.rest().offer().step()
     assert (scenario.rest().sizes, scenario.autoscaler) == ({NEW: 4}, (NEW, 2))
     assert stage.live("HorizontalPodAutoscaler", "chat")["spec"]["maxReplicas"] == 9
     assert [*dict.fromkeys(placed)] == [0, 1, 2, 3, 4]

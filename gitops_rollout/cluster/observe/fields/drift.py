@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 
+from gitops_rollout.api.images import Image
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.semantics.quantity import quantity_to_nano
 from gitops_rollout.cluster.observe.fields.managers import Path, appliers_of, managers_of
@@ -76,18 +77,12 @@ def writes_status(live: Object, manager: str) -> bool:
 
 def is_same_image(published: str, live: str) -> bool:
     """Return whether `live` is the published image, possibly from a mirror or pinned to a digest."""
-    (name, tag, digest), (live_name, live_tag, live_digest) = _split_image(published), _split_image(live)
+    (name, tag, digest), (live_name, live_tag, live_digest) = Image.parse(published), Image.parse(live)
     if name != live_name:
         return False
     if digest:
         return digest == live_digest
     return (tag or "latest") == (live_tag or "latest")
-
-
-def _split_image(image: str) -> tuple[str, str, str]:
-    reference, _, digest = image.partition("@")
-    name, _, tag = reference.rpartition("/")[2].partition(":")
-    return name, tag, digest
 
 
 def _last_writer(live: Object, path: Path) -> Writer:
@@ -160,7 +155,7 @@ class _Comparison:
         if path[-1] != "image":
             return writer is Writer.APPLIER
         (name, _, digest), (live_name, live_tag, live_digest) = map(
-            _split_image, (text(published), text(live))
+            Image.parse, (text(published), text(live))
         )
         # The tag was replaced by a digest: `vllm:v1` became `vllm@sha256:...`.
         tag_resolved = name == live_name and bool(live_digest) and not live_tag and not digest

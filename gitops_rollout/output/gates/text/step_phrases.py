@@ -7,6 +7,7 @@ with 8 GPUs`), and the gate that comes next.
 from collections.abc import Sequence
 
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.images import Image
 from gitops_rollout.api.impact import ComponentImpact, Impact, Surge, Verdict
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.strategy import is_parallel
@@ -64,8 +65,7 @@ def version_names(context: GateContext, revision: str) -> list[str]:
 
 def _split_image(image: str) -> tuple[str, str]:
     """Return an image's short name, and its tag or else the first digits of its digest."""
-    short, _, digest = image.rpartition("/")[2].partition("@")
-    name, _, tag = short.partition(":")
+    name, tag, digest = Image.parse(image)
     return name, tag or digest.removeprefix("sha256:")[:10] or "latest"
 
 

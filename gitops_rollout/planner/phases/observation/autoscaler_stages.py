@@ -52,8 +52,11 @@ def update_cap(inputs: PublishedPlanInput, builder: PlanBuilder, *, is_state_obs
     if record is None or not record.mayCap or not autoscaling.is_advancing(state) or state.stops_stable_first:
         return autoscaling.cap(builder, None)
     if not planned_count(state, state.stable, WHOLE):
-        is_running = any(graph.stage == "serving" for graph in graphs.graphs_of(state, state.stable))
-        return autoscaling.cap(builder, state.stable if is_running and record.stage == "moved" else None)
+        # A graph that is leaving publishes its zero anyway.
+        needs_zero = any(
+            each.stage == "serving" or each.isCapped for each in graphs.graphs_of(state, state.stable)
+        )
+        return autoscaling.cap(builder, state.stable if needs_zero and record.stage == "moved" else None)
     scaled = autoscaling.scaled_revision(state)
     if any(graph.isCapped for graph in graphs.graphs_of(state, scaled)):
         # Stable may follow the load between rounds. A candidate that grew again would hold up stable's end.

@@ -289,7 +289,7 @@ def _end_rejection(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) ->
     # It is committed first, because other pipelines read a failure from the branch's history.
     is_uncommitted = builder.previous is not None and builder.previous.rejected != state.rejected
     awaits_commit = is_uncommitted and builder.rolling_back and inputs.desired.order is not None
-    return builder if awaits_commit else builder.with_state(rejected=None)
+    return builder if awaits_commit else vetoes.record_failure(inputs, builder).with_state(rejected=None)
 
 
 def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> PlanBuilder:
