@@ -28,7 +28,8 @@ def list_states(story):
 def test_judge_sees_a_candidate_that_then_becomes_stable(strategy, gate):
     views = list_states(PAIR.with_setup(strategy=strategy, gate=gate, check="external"))
     running = [view for view in views if view.candidate == Values(2)]
-    assert running[0].pods[Values(2)] == (4 if strategy == "Recreate" else 2)
+    in_rounds = strategy in ("Parallel", "Routed") and gate != "Merge"  # the cluster shows no spare GPU
+    assert running[0].pods[Values(2)] == (4 if strategy == "Recreate" else 1 if in_rounds else 2)
     assert (Values(2) in running[0].traffic) == (strategy != "Routed")
     assert (views[-1].stable, views[-1].pods, views[-1].traffic) == (Values(2), {Values(2): 4}, {Values(2)})
 
