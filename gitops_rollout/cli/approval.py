@@ -5,7 +5,7 @@ so that neither command can get around branch protection.
 """
 
 import time
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from gitops_rollout.api.errors import Refused
@@ -32,15 +32,34 @@ from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.workloads.registry import workload_ref
 
 
-def approve_gate(delivery: Delivery, step: str | None) -> CommandOutcome:
-    """Merge the workload's open gate. If `step` is given, refuse a gate for any other step."""
+@dataclass(frozen=True, slots=True)
+class SeenGate:
+    """The revision and the step that the user approves, as far as the command names them."""
+
+    revision: str = ""
+    step: str | None = None
+
+    def check(self, name: str, revision: str, step: str) -> None:
+        """Raise Refused if the open gate is another one."""
+        if self.revision not in ("", revision):
+            message = f"{name} has an open gate for {revision}, not for {self.revision}"
+            raise Refused(f"{message}; see gitops-rollout status {name}")
+        if self.step not in (None, step):
+            raise Refused(f"{name} has an open gate for step {step}, not for {self.step}")
+
+
+def approve_gate(delivery: Delivery, seen: SeenGate) -> CommandOutcome:
+    """Merge the workload's open gate."""
     if delivery.pipeline.forge is None:
-        return delivery.cache.run(lambda runner: _merge_branch(delivery, runner, step), repeatable=False)
+        return delivery.cache.run(lambda runner: _merge_branch(delivery, runner, seen), repeatable=False)
     if delivery.is_service:
-        return delivery.cache.run(lambda runner: _merge_as_service(delivery, runner, step), repeatable=False)
+        return delivery.cache.run(lambda runner: _merge_as_service(delivery, runner, seen), repeatable=False)
+    branch = ""
+    if delivery.together and seen.revision:  # a group's pull request names no revisions
+        branch = delivery.cache.run(lambda runner: _find_open_gate(delivery, runner, seen)).branch
     # Like the merge button, this needs no access to the source or the cluster.
     with delivery.open_forge() as forge:
-        request = _merge_pull_request(delivery, forge, step)
+        request = _merge_pull_request(delivery, forge, seen, branch)
     message = (
         f"Approved {workload_ref(delivery.target.key)}: merged {request.url}; "
         "the service continues from there"
@@ -65,7 +84,7 @@ def promote_to(delivery: Delivery, command: Command) -> CommandOutcome:
         open_step = _mergeable_step(request)
         # Nothing is skipped: this is an ordinary approval.
         if open_step == command.step:
-            return approve_gate(delivery, command.step)
+            return approve_gate(delivery, SeenGate(command.revision, command.step))
         if not delivery.is_service:
             return delivery.send_as_comment(command, "only the service skips gates")
         # A dry run, which raises if the promotion is refused, before anything is merged.
@@ -74,13 +93,13 @@ def promote_to(delivery: Delivery, command: Command) -> CommandOutcome:
         if request is None or pipeline.forge.independent_approval or forge.requires_review(request):
             raise Refused(
                 f"{name} is not promoted: {pipeline.output.branch} requires reviews, so no gate or soak can "
-                f"be skipped. Have each gate reviewed, then merge it: gitops-rollout gate approve {name}"
+                f"be skipped. Have each gate reviewed and merged{f': {request.url}' if request else ''}"
             )
         # If a gate starts the pods of an earlier step, merge it first. The merge of any other gate would
         # confirm a fact, such as a finished drain, which this command does not know.
         if not open_step or open_step in RESERVED_STEPS or open_step.endswith(TRAFFIC_SUFFIX):
             return delivery.deliver(command)
-        _merge_pull_request(delivery, forge, open_step)
+        _merge_pull_request(delivery, forge, SeenGate(command.revision, open_step))
     # The merge starts a soak. Skip it: the preview above showed that the promotion may go past this step.
     onward = replace(command, skip_soak=True, reason=command.reason or f"promote --to {command.step}")
     try:
@@ -98,9 +117,9 @@ def _mergeable_step(request: PullRequest | None) -> str:
     return gate.step if gate is not None and not gate.members else ""
 
 
-def _merge_branch(delivery: Delivery, runner: PipelineRunner, step: str | None) -> CommandOutcome:
+def _merge_branch(delivery: Delivery, runner: PipelineRunner, seen: SeenGate) -> CommandOutcome:
     """Merge the gate branch with Git and run a pass. For pipelines without a forge."""
-    gate = _find_open_gate(delivery, runner, step)
+    gate = _find_open_gate(delivery, runner, seen)
     merge_gate(
         runner.output,
         runner.pipeline,
@@ -111,23 +130,23 @@ def _merge_branch(delivery: Delivery, runner: PipelineRunner, step: str | None) 
     return delivery.outcome_from_report(delivery.run_pass(runner, {}), gate.keys, None)
 
 
-def _merge_as_service(delivery: Delivery, runner: PipelineRunner, step: str | None) -> CommandOutcome:
+def _merge_as_service(delivery: Delivery, runner: PipelineRunner, seen: SeenGate) -> CommandOutcome:
     """Merge the gate's pull request as the service, with a pass before and after the merge."""
-    gate = _find_open_gate(delivery, runner, step)
+    gate = _find_open_gate(delivery, runner, seen)
     check_gate(runner.output, runner.pipeline, gate, runner.committer)
     delivery.run_pass(runner, {})  # handles pending comment commands; updates the gate's commit status
     with delivery.open_forge() as forge:
-        request = _merge_pull_request(delivery, forge, step, gate.branch)
+        request = _merge_pull_request(delivery, forge, seen, gate.branch)
     return replace(
         delivery.outcome_from_report(delivery.run_pass(runner, {}), gate.keys, None), pull_request=request.url
     )
 
 
-def _find_open_gate(delivery: Delivery, runner: PipelineRunner, step: str | None) -> GateToMerge:
-    """Return the gate that can be merged now. Raises Refused if there is none, or it is not for `step`."""
+def _find_open_gate(delivery: Delivery, runner: PipelineRunner, seen: SeenGate) -> GateToMerge:
+    """Return the gate that can be merged now. Raises Refused if there is none, or it is not `seen`."""
     workload = find_workload(runner.status(datetime.now(UTC)), delivery.target)
     hold = workload.hold
-    if hold is not None and hold.kind is HoldKind.SYNC and hold.until and step in (None, DRAINED):
+    if hold is not None and hold.kind is HoldKind.SYNC and hold.until and seen.step in (None, DRAINED):
         # The wait is short, and a script that approves one gate after another should not fail at it.
         report_progress(f"Waiting for {hold.message}")
         time.sleep(max(0.0, (hold.until - datetime.now(UTC)).total_seconds()))
@@ -144,8 +163,7 @@ def _find_open_gate(delivery: Delivery, runner: PipelineRunner, step: str | None
     # A gate is due, but it has no branch that can be merged now.
     if not workload.gate_branch:
         raise Refused(f"{name}: the next pass replaces its gate: gitops-rollout once")
-    if step is not None and step != gate.step:
-        raise Refused(f"{name} has an open gate for step {gate.step}, not for {step}")
+    seen.check(name, gate.revision, gate.step)
     return (
         runner.gate_groups.group_containing(workload.key)
         if delivery.together
@@ -153,7 +171,7 @@ def _find_open_gate(delivery: Delivery, runner: PipelineRunner, step: str | None
     )
 
 
-def _merge_pull_request(delivery: Delivery, forge: Forge, step: str | None, branch: str = "") -> PullRequest:
+def _merge_pull_request(delivery: Delivery, forge: Forge, seen: SeenGate, branch: str = "") -> PullRequest:
     """Merge the workload's open pull request, which must come from `branch` if one is given."""
     name = workload_ref(delivery.target.key)
     request = newest_gate(forge, delivery.pipeline.output.branch_and_root, delivery.target.key)
@@ -161,14 +179,12 @@ def _merge_pull_request(delivery: Delivery, forge: Forge, step: str | None, bran
     if request is None or gate is None or request.state is not PullRequestState.OPEN:
         raise Refused(f"{name} has no open pull request; see gitops-rollout status {name}")
     if gate.members and not delivery.together:
-        together = f"gitops-rollout gate approve {name} --together"
-        raise Refused(f"{request.url} is about {len(gate.members)} workloads; to approve all: {together}")
+        raise Refused(f"{request.url} is about {len(gate.members)} workloads; to approve all, add --together")
     if delivery.together and not gate.members:
         raise Refused(f"{name} is in no gate group: leave out --together")
     if branch not in ("", request.branch):
         raise Refused(f"{name}: the next pass replaces {request.url}: gitops-rollout once")
-    if step is not None and step != gate.step:
-        raise Refused(f"{name} has an open gate for step {gate.step}, not for {step}")
+    seen.check(name, seen.revision if gate.members and branch else gate.revision, gate.step)
     keys = [key for key, _ in gate.workload_attempts]
     if obstacle := _why_not_ready(delivery, forge, request, keys) or forge.merge(request):
         raise Refused(f"{request.url} is not merged: {obstacle}")

@@ -207,3 +207,11 @@ Workload = Annotated[
 Namespace = Annotated[
     str | None, typer.Option("-n", "--namespace", help="Namespace of the workload, if its name is not unique")
 ]
+
+
+SeenRevision = Annotated[
+    str,
+    typer.Option(
+        "--revision", parser=str.lower, metavar="REVISION", help="Refuse if another revision is next by now"
+    ),
+]

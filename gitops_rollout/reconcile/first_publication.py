@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from gitops_rollout.api.errors import RolloutError
+from gitops_rollout.api.errors import Refused, RolloutError
 from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
@@ -22,13 +22,13 @@ from gitops_rollout.planner.plan import Plan, plan_initial_state
 from gitops_rollout.planner.state.gate import COMPLETE
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.pipeline_order import Clearance
+from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord, WorkloadRecord
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.passthrough.selectors import sender_keys_by_namespace
 from gitops_rollout.workloads.changes.references import find_references
-from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.revisions.config_maps import bind_config_maps
 
 _MAX_STABLES = 3
@@ -40,6 +40,11 @@ def plan_first_publication(
 ) -> Plan | Hold:
     """Plan a workload that is not known to run. A command is a `promote --override`."""
     planned = plan_initial_state(inputs, spec, last_seq)
+    newest = planned.state.stable
+    if inputs.command is not None and inputs.command.revision not in ("", newest):
+        raise Refused(
+            f"{inputs.key}: the source now has {newest}, not {inputs.command.revision}; review it first"
+        )
     if environments.read_record is None or inputs.command is not None:
         return planned
     clearance = _find_clearance(environments, source, inputs, planned, inputs.source_commit)
@@ -59,10 +64,7 @@ def plan_first_publication(
                 return replace(planned, notes=(*planned.notes, note))
     if not clearance.needs_decision:
         return clearance.hold
-    command = (
-        f"gitops-rollout promote {workload_ref(inputs.key)} --pipeline {inputs.installation} "
-        f"--to {COMPLETE} --override --reason TEXT"
-    )
+    command = suggest_override(inputs.key, newest, COMPLETE, inputs.installation)
     return replace(clearance.hold, remedy=f"commit a revision that has passed, or go ahead with `{command}`")
 
 

@@ -10,7 +10,7 @@ from typing import Annotated
 import typer
 
 from gitops_rollout.api.policy.steps import normalize_step_name
-from gitops_rollout.cli.approval import approve_gate
+from gitops_rollout.cli.approval import SeenGate, approve_gate
 from gitops_rollout.cli.command_runner import deliver_and_exit, run_and_exit
 from gitops_rollout.cli.delivery import Delivery
 from gitops_rollout.cli.fallback_cache import open_for_reading
@@ -20,6 +20,7 @@ from gitops_rollout.cli.options import (
     FormatOption,
     OutputFormat,
     Reason,
+    SeenRevision,
     Together,
 )
 from gitops_rollout.cli.printing import console, rollouts
@@ -28,11 +29,11 @@ from gitops_rollout.cli.printing.layout import Verbose, show_command, show_line
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.selection import for_each_pipeline, with_workload
 from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.suggested_commands import suggest_approval
 from gitops_rollout.reconcile.report import json_output
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.report.printed_commands import complete_commands
 from gitops_rollout.reconcile.report.workload_status import Tense
-from gitops_rollout.workloads.registry import workload_ref
 
 gate = typer.Typer(help="List, approve, decline or retry gates.", no_args_is_help=True)
 
@@ -69,9 +70,13 @@ def list_gates(
     )
     for group in groups:
         first_key, _ = group.metadata.members[0]
-        name, count = workload_ref(first_key), len(group.metadata.members)
-        approve_command = f"gitops-rollout gate approve {name} --together{where.cli_options}"
-        show_command(f"To approve {count} of them at once, merge {group.branch} or run", approve_command)
+        count = len(group.metadata.members)
+        first = next((workload.gate for workload in gated if workload.key == first_key), None)
+        if first is not None:
+            command = (
+                f"{suggest_approval(first_key, first.revision, first.step)} --together{where.cli_options}"
+            )
+            show_command(f"To approve {count} of them at once, merge {group.branch} or run", command)
     if not gated:
         console.out.print("No gate is open.")
     if not report.had_nothing_to_push:
@@ -82,6 +87,8 @@ def list_gates(
 @with_workload
 def approve(
     aim: SelectedWorkload,
+    *,
+    revision: SeenRevision = "",
     step: Annotated[
         str | None, typer.Option("--step", help="Refuse unless the open gate is for this step")
     ] = None,
@@ -91,9 +98,8 @@ def approve(
 ) -> None:
     """Approve the open step: merge its gate, through the forge if there is one."""
     delivery = Delivery(aim, together, verbose=verbose)
-    run_and_exit(
-        delivery, lambda: approve_gate(delivery, None if step is None else normalize_step_name(step)), form
-    )
+    seen = SeenGate(revision, None if step is None else normalize_step_name(step))
+    run_and_exit(delivery, lambda: approve_gate(delivery, seen), form)
 
 
 @gate.command("decline")
@@ -116,6 +122,8 @@ def decline(
 @with_workload
 def retry(
     aim: SelectedWorkload,
+    *,
+    revision: SeenRevision = "",
     reason: Reason = "",
     form: FormatOption = OutputFormat.TEXT,
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
@@ -125,4 +133,5 @@ def retry(
 
     After an abort, this also lifts the hold on other revisions with the same change, in all pipelines.
     """
-    deliver_and_exit(aim, Command(CommandKind.RETRY, reason=reason), form, timeout=timeout, verbose=verbose)
+    command = Command(CommandKind.RETRY, revision, reason=reason)
+    deliver_and_exit(aim, command, form, timeout=timeout, verbose=verbose)

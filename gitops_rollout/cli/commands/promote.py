@@ -9,7 +9,7 @@ from gitops_rollout.api.policy.steps import normalize_step_name
 from gitops_rollout.cli.approval import promote_to
 from gitops_rollout.cli.command_runner import run_and_exit
 from gitops_rollout.cli.delivery import Delivery
-from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat
+from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat, SeenRevision
 from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import timeout_seconds, with_options, with_workload
@@ -22,6 +22,7 @@ class PromoteOptions:
     to: Annotated[
         str, typer.Option("--to", parser=normalize_step_name, help="A step, such as 50%, or complete")
     ]
+    revision: SeenRevision = ""
     skip_soak: Annotated[bool, typer.Option("--skip-soak", help="Do not wait for the running soak")] = False
     override: Annotated[
         bool, typer.Option("--override", help="Promote despite a freeze, a window or another hold")
@@ -50,6 +51,7 @@ def promote(aim: SelectedWorkload, options: PromoteOptions) -> None:
     """
     command = Command(
         CommandKind.PROMOTE,
+        revision=options.revision,
         step=options.to,
         reason=options.reason,
         by=current_user_identity(),

@@ -52,8 +52,9 @@ def show_pass(report: Report, formatter: StatusFormatter, *, verbose: bool = Fal
     if formatter.is_pass_due(report):
         show_command("To run this pass", f"gitops-rollout once{formatter.pipeline_options}")
     elif not verbose and len(gated := _needing_approval(notable, formatter)) == 1:
-        target = f"{workload_ref(gated[0].key)}{formatter.pipeline_options}"
-        show_command("To approve", f"gitops-rollout gate approve {target}")
+        waiting = formatter(gated[0]).waiting
+        if waiting is not None and waiting.command:
+            show_command("To approve", waiting.command)
     if report.still_refused:
         plan_command = f"gitops-rollout plan{formatter.pipeline_options}"
         show_message("refused", f"some input is still refused; to see it: {plan_command}")

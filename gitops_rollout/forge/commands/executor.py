@@ -74,6 +74,10 @@ class CommandExecutor:
             keys = self._targets(action, parsed)
             if parsed.command.kind is CommandKind.PROMOTE:
                 if _is_plain_merge(parsed.command, action.open_gate):
+                    if parsed.command.revision not in ("", action.gate.revision):
+                        raise Refused(
+                            f"this gate is for {action.gate.revision}, not for {parsed.command.revision}"
+                        )
                     return self._promote(action, action.open_gate if gate_is_open else None, keys)
                 self._check_may_skip_gates(action.request, parsed.command)
         except Refused as error:

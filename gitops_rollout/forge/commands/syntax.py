@@ -18,9 +18,9 @@ from gitops_rollout.workloads.registry import parse_workload_reference, workload
 _OPTIONS = {
     CommandKind.ABORT: ("--now", "--force"),
     CommandKind.DECLINE: (),
-    CommandKind.PROMOTE: ("--to", "--skip-soak", "--override"),
+    CommandKind.PROMOTE: ("--to", "--revision", "--skip-soak", "--override"),
     CommandKind.RESUME: (),
-    CommandKind.RETRY: (),
+    CommandKind.RETRY: ("--revision",),
     CommandKind.ROLLBACK: ("--to", "--now"),
 }
 """The supported verbs and their options. Every verb also accepts --reason."""
@@ -61,6 +61,7 @@ def parse_command(verb_text: str, arguments: str) -> ParsedCommand:
         return ParsedCommand(Command.rollback(target.lower(), reason, now="--now" in options), workload)
     command = Command(
         verb,
+        revision=options.get("--revision", "").lower(),
         step=normalize_step_name(target) if verb is CommandKind.PROMOTE else "",
         reason=reason,
         skip_soak="--skip-soak" in options,
@@ -78,11 +79,13 @@ def command_line(command: Command, key: WorkloadKey | None = None) -> str:
         "--override": command.override,
         "--force": command.force,
     }
-    target = command.revision or command.step
+    is_rollback = command.kind is CommandKind.ROLLBACK
+    target = command.revision if is_rollback else command.step
     reason = re.sub(r'["\\]', r"\\\g<0>", single_line(command.reason))
     parts = (
         f"/rollout {command.kind}",
         workload_ref(key) if key is not None else "",
+        f"--revision {command.revision}" if command.revision and not is_rollback else "",
         f"--to {target}" if target else "",
         *(flag for flag, is_set in flags.items() if is_set),
         f'--reason "{reason}"' if reason else "",
@@ -109,10 +112,10 @@ def _take_options(verb: CommandKind, tokens: deque[str]) -> tuple[dict[str, str]
         name, _, value = token.partition("=")
         if name == "--reason":
             reason_words.append(_unquote(value or (tokens.popleft() if tokens else "")))
-        elif name == "--to" and name in _OPTIONS[verb]:
+        elif name in ("--to", "--revision") and name in _OPTIONS[verb]:
             options[name] = _unquote(value or (tokens.popleft() if tokens else ""))
             if not options[name] or options[name].startswith("-"):
-                raise Refused("--to needs a value")
+                raise Refused(f"{name} needs a value")
             if tokens and match_percentage(f"{options[name]} {tokens[0]}") is not None:
                 options[name] += f" {tokens.popleft()}"  # `--to 50 %`
         elif token in _OPTIONS[verb]:

@@ -122,7 +122,9 @@ def describe_result(attempt: AttemptRecord, after: State, subject: str, cli_targ
     returning = " The return to stable is in progress." if attempt.is_rolling_back else ""
     if attempt.rejection is not None:
         label = "**Failed:**" if attempt.rejection.why == "failed" else "**Aborted:**"
-        retry = f" To try it again, run `gitops-rollout gate retry {cli_target}`."
+        retry = (
+            f" To try it again, run `gitops-rollout gate retry {cli_target} --revision {attempt.revision}`."
+        )
         return f"{label} {subject} {describe_setback(attempt)}.{returning}{retry}"
     if any(entry.revision == attempt.revision for entry in after.queued):
         return f"**Queued:** {subject} gets another gate if it passes the earlier pipelines."

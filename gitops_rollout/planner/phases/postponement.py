@@ -13,8 +13,8 @@ from gitops_rollout.planner.state.inputs import PlanInput, Presence
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.postponement import Postponement
+from gitops_rollout.planner.state.suggested_commands import suggest_retry
 from gitops_rollout.planner.state.timestamps import parse_timestamp
-from gitops_rollout.workloads.registry import workload_ref
 
 
 def update_postponement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -75,7 +75,7 @@ def find_retry_hold(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
         HoldKind.CAPACITY,
         f"its next try to find room, at {record.retryAt}",
         until=retry_time,
-        remedy=f"make room, then run `gitops-rollout gate retry {workload_ref(inputs.key)}`",
+        remedy=f"make room, then run `{suggest_retry(inputs.key, record.revision)}`",
     )
 
 

@@ -37,13 +37,13 @@ from gitops_rollout.planner.state.facts import Answer, FactType
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import Desired, PlanInput, Presence
 from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies import empty_steps, graphs
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.traffic import rounds
 from gitops_rollout.planner.traffic.own_routes import find_route_hold, takes_last_replicas
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.registry import workload_ref
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 _WAKING_WAIT = timedelta(minutes=10)
@@ -170,10 +170,8 @@ def _find_pipeline_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
     if not clearance.needs_decision or clearance.hold.remedy:
         return clearance.hold
     steps = {step.name for step in gates.rollout_steps(inputs.kind, builder.state)}
-    command = (
-        f"gitops-rollout promote {workload_ref(inputs.key)} --pipeline {inputs.installation} "
-        f"--to {gate.base_step if gate.base_step in steps else gates.COMPLETE} --override --reason TEXT"
-    )
+    step = gate.base_step if gate.base_step in steps else gates.COMPLETE
+    command = suggest_override(inputs.key, offered.id, step, inputs.installation)
     return replace(clearance.hold, remedy=f"commit a correction, or go ahead here with `{command}`")
 
 

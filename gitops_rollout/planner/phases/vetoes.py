@@ -15,8 +15,8 @@ from gitops_rollout.planner.state.check_verdict import single_line
 from gitops_rollout.planner.state.inputs import PlanInput, Presence
 from gitops_rollout.planner.state.origin import find_origin
 from gitops_rollout.planner.state.pipeline_order import Clearance
+from gitops_rollout.planner.state.suggested_commands import suggest_retry
 from gitops_rollout.planner.state.veto import Veto, VetoedValue
-from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.revisions.changed_fields import FieldValues, compare_fields, read_revision
 from gitops_rollout.workloads.revisions.record import Revision
 
@@ -202,7 +202,9 @@ def find_clearance(inputs: PlanInput, builder: PlanBuilder, revision: Revision) 
     if not holding or is_overridden:
         return Clearance(veto=applying[0].describe())
     message = f"a fix, because it has {holding[0].describe()}"
-    hold = Hold(HoldKind.REJECTED, message, remedy=f"commit a fix, or run `{_retry_command(inputs)}`")
+    hold = Hold(
+        HoldKind.REJECTED, message, remedy=f"commit a fix, or run `{_retry_command(inputs, revision)}`"
+    )
     return Clearance(hold, (cause,), is_rejected=True, needs_decision=True)
 
 
@@ -212,14 +214,14 @@ def note_held(inputs: PlanInput, builder: PlanBuilder, revision: Revision, veto:
         return builder
     message = (
         f"the source's revision {revision.id} is held, because it has {veto.describe()}. Commit a fix, or "
-        f"run `{_retry_command(inputs)}`"
+        f"run `{_retry_command(inputs, revision)}`"
     )
     return builder.note(VALUES_REJECTED, message)
 
 
-def _retry_command(inputs: PlanInput) -> str:
-    pipeline = f" --pipeline {inputs.installation}" if inputs.desired.order is not None else ""
-    return f"gitops-rollout gate retry {workload_ref(inputs.key)}{pipeline}"
+def _retry_command(inputs: PlanInput, revision: Revision) -> str:
+    pipeline = inputs.installation if inputs.desired.order is not None else ""
+    return suggest_retry(inputs.key, revision.id, pipeline)
 
 
 def _is_later(inputs: PlanInput, commit: str, veto: Veto) -> bool:

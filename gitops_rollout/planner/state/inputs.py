@@ -67,7 +67,10 @@ class Command:
 
     kind: CommandKind
     revision: str = ""
-    """The target of a rollback: a revision id or a history number; empty for the previous stable."""
+    """The target of a rollback: a revision id or a history number; empty for the previous stable.
+
+    For `promote` and `gate retry`, the revision that the user has seen; empty for whichever is next.
+    """
     step: str = ""
     """The step that `promote` advances to."""
     reason: str = ""

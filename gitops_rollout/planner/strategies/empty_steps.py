@@ -17,10 +17,10 @@ from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.partition_math import ReplicaBounds
 from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.planner.strategies.bounds import replica_bounds
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.revisions.history import History
 
 
@@ -103,9 +103,7 @@ def find_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hol
         return None
     if promoted is not None and promoted.override and promoted.step != published.step:
         return None
-    remedy = (
-        "raise the replicas to at least 2, or update the rest untested with `gitops-rollout promote "
-        f"{workload_ref(inputs.key)} --to {gate.base_step} --skip-soak --override --reason TEXT`"
-    )
+    command = suggest_override(inputs.key, builder.state.offered, gate.base_step, skips_soak=True)
+    remedy = f"raise the replicas to at least 2, or update the rest untested with `{command}`"
     message = f"a replica that proves step {published.step}, since scaling has left it none: {remedy}"
     return Hold(HoldKind.CONTROLLER, message, (inputs.kind.kind,), remedy=remedy)

@@ -18,8 +18,8 @@ from gitops_rollout.planner.state.facts import Numbering
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.partition_math import lowest_partition
+from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.workloads.guarantees import OrdinalScope
-from gitops_rollout.workloads.registry import workload_ref
 
 
 def count_renumbered(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Gate | None:
@@ -47,8 +47,7 @@ def hold_for_gaps(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
         return inputs
     remedy = (
         f"raise the replicas by {max(gate.renumbered.values())} and lower them again once all are ready, or "
-        f"accept the restarts with `gitops-rollout promote {workload_ref(inputs.key)} --to {gate.base_step} "
-        "--override --reason TEXT`"
+        f"accept the restarts with `{suggest_override(inputs.key, builder.state.offered, gate.base_step)}`"
     )
     message = f"ordinals without gaps, or its step would restart stable beyond maxUnavailable: {remedy}"
     return inputs.with_holds(Hold(HoldKind.CONTROLLER, message, (inputs.kind.kind,), remedy=remedy))

@@ -32,6 +32,7 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.room import RoomForecast, Shortage
 from gitops_rollout.planner.state.room_use import RoomCheck, RoomUse
+from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.own_sizes import Sizes, controls_of
@@ -40,7 +41,6 @@ from gitops_rollout.planner.traffic.rounds import count_round
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader
 from gitops_rollout.reconcile.guards.turns import find_demands
 from gitops_rollout.workloads.pod_sets import list_pod_sets
-from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.rendering.metadata import OUR_PREFIX
 from gitops_rollout.workloads.replica_size import compare_gpus
 from gitops_rollout.workloads.revisions.history import REVISION_LABEL, History
@@ -269,8 +269,9 @@ def describe_obstacle(forecast: RoomForecast) -> str:
 def _build_hold(inputs: PlanInput, planned: Plan, forecast: RoomForecast, cause: str) -> Hold:
     gate = planned.approved if planned.takes_proven_gate else planned.gate
     step = gate.step.removesuffix(TRAFFIC_SUFFIX) if gate is not None else gates.DRAINED
-    target = f"{gates.COMPLETE} --skip-soak" if step == gates.DRAINED else step
-    command = f"gitops-rollout promote {workload_ref(inputs.key)} --to {target} --override --reason REASON"
+    is_drain = step == gates.DRAINED
+    target = gates.COMPLETE if is_drain else step
+    command = suggest_override(inputs.key, planned.state.offered, target, skips_soak=is_drain)
     remedy = f"{forecast.remedy}. To go on regardless, for all rounds of this step, run `{command}`"
     return Hold(
         HoldKind.ROOM, f"room for the new revision: {cause}. {remedy}", _name_pods(forecast), remedy=remedy

@@ -14,8 +14,8 @@ from gitops_rollout.planner.plan import Plan
 from gitops_rollout.planner.state.gate import rollout_steps, targets_former_stable
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.replica_size import compare_smaller_workers
 
 USE_PARALLEL = "Use `strategy: Parallel`, which starts as many GPUs as stable has"
@@ -53,7 +53,7 @@ def guard_smaller_workers(inputs: PlanInput, planned: Plan, replan: Callable[[Pl
     if not why:
         return planned
     step = rollout_steps(kind, state)[0].name
-    command = f"gitops-rollout promote {workload_ref(inputs.key)} --to {step} --override --reason REASON"
+    command = suggest_override(inputs.key, state.offered, step)
     remedy = f"{USE_PARALLEL}. If the smaller workers are enough, run `{command}`"
     hold = Hold(HoldKind.ROOM, f"your decision: {why}. {remedy}", remedy=remedy)
     held = replan(inputs.with_holds(hold))

@@ -10,6 +10,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.suggested_commands import suggest_retry
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.planner.state.veto import Veto
 from gitops_rollout.planner.traffic.route_kinds import published_share
@@ -93,11 +94,13 @@ def _describe_outcome(workload: WorkloadReport, state: State, command: Command |
     if veto is None:
         return serving
     any_of = "any of " if veto.has_several_changes else ""
-    lift = "resume" if state.held is not None and not is_abort else "gate retry"
+    lift = suggest_retry(workload.key, veto.revision)
+    if state.held is not None and not is_abort:
+        lift = f"gitops-rollout resume {workload_ref(workload.key)}"
     return (
         f"{serving}\nEvery revision with {any_of}{veto.describe_values()} is held,\n"
         "also in pipelines beside or after this one. A later commit needs a merge.\n"
-        f"To lift the hold:\n  gitops-rollout {lift} {workload_ref(workload.key)}"
+        f"To lift the hold:\n  {lift}"
     )
 
 

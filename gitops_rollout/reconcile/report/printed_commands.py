@@ -19,7 +19,7 @@ _WORKLOAD_SUBCOMMANDS = (
 )
 _PIPELINE_SUBCOMMANDS = "once|plan|status|adopt|gate list|doctor(?: check| upgrade)?"
 _NAME = r"[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?"
-_FLAG = rf"--(?:to|for|step) [\w%-]+|--from \w+/{_NAME}|--(?:now|take|together)\b"
+_FLAG = rf"--(?:to|for|step|revision) [\w%-]+|--from \w+/{_NAME}|--(?:now|take|together)\b"
 _SUGGESTED_COMMAND = re.compile(
     rf"(?P<name>gitops-rollout (?:(?P<verb>{_WORKLOAD_SUBCOMMANDS})|{_PIPELINE_SUBCOMMANDS}))(?![\w-])"
     rf"(?P<workload> \w+/{_NAME} -n {_NAME})?(?P<flags>(?: (?:{_FLAG}))*)"

@@ -21,6 +21,7 @@ from gitops_rollout.planner.state.gate import COMPLETE, DRAINED, REPLICAS, is_cl
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.quiet_steps import describe_quiet_steps
+from gitops_rollout.planner.state.suggested_commands import suggest_approval, suggest_retry
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.planner.strategies.candidate_size import describe_candidate_size
 from gitops_rollout.planner.traffic.rounds import finishes_round
@@ -416,6 +417,8 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
     target = f"{workload_ref(report.key)}{options}"
     until = format_timestamp(report.gate_from) if report.gate_from else ""
     abort = f"gitops-rollout abort {target}"
+    stopped = report.state and (report.state.rejected or report.state.postponed)
+    retry = f"{suggest_retry(report.key, stopped.revision)}{options}" if stopped else ""
     if isinstance(wait, Wait):
         if reason == Reason.SOAKING and may_end_early(report.state):
             wait = wait._replace(what=f"{wait.what}, or once its checks have enough evidence")
@@ -424,12 +427,12 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
             "until": until,
             "abort": abort,
             "once": f"gitops-rollout once{options}",
-            "retry": f"gitops-rollout gate retry {target}",
+            "retry": retry,
             "resume": f"gitops-rollout resume {target}",
         }
         wait = wait if report.due else Wait(*(text.format(**values) for text in wait))
     elif wait == "room" and (room := find_room_wait(report)):
-        wait = _waiting_for_room(room, target)
+        wait = _waiting_for_room(room, retry)
     elif wait == "hold" or (report.hold and (report.gate is None or report.hold.kind is HoldKind.SYNC)):
         wait = _waiting_for_hold(report, until)
     elif wait == "check":
@@ -457,10 +460,9 @@ def _waiting_for_proof(report: WorkloadReport, abort_command: str) -> Wait:
     return Wait(what, SERVICE, inspection_command(report), abort_command)
 
 
-def _waiting_for_room(room: RoomWait, command_target: str) -> Wait:
+def _waiting_for_room(room: RoomWait, retry: str) -> Wait:
     who = SERVICE if room.stage is RoomStage.QUEUED else "the cluster's operator"
-    retry = f"gitops-rollout gate retry {command_target}" if room.stage is RoomStage.POSTPONED else ""
-    return Wait(room.awaited, who, room.remedy, retry)
+    return Wait(room.awaited, who, room.remedy, retry if room.stage is RoomStage.POSTPONED else "")
 
 
 def _waiting_for_check(report: WorkloadReport, command_target: str) -> Wait:
@@ -527,7 +529,9 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
     if report._is_merge_refused:
         how = "meet the rule in the warning, or exempt the output branch from it"
         return Wait("the forge to allow the merge", "an administrator of the repository", how)
-    approve = f"gitops-rollout gate approve {workload_ref(report.key)}{options}"
+    approve = f"{suggest_approval(report.key, report.gate.revision, report.gate.step)}{options}"
+    if report.pull_request_url:  # the branch's protection may refuse the command until someone has reviewed
+        approve = ""
     merge = f"merge {report.pull_request_url or report.gate_branch}"
     return Wait(f"{what}{_describe_deadline(report)}", _REVIEWER, merge, approve)
 

@@ -61,6 +61,12 @@ def test_a_forwarded_abort_stays_forced():
     assert parse(command_line(command, key())).command == command
 
 
+@pytest.mark.parametrize(("kind", "step"), [(CommandKind.PROMOTE, "half"), (CommandKind.RETRY, "")])
+def test_a_forwarded_command_keeps_the_revision_that_was_seen(kind, step):
+    command = Command(kind, "r0123456789", step)
+    assert parse(command_line(command).removeprefix("/rollout ")).command == command
+
+
 def test_a_named_workload_selects_no_other():
     parsed = parse("abort ms/chat slow")
     assert (parsed.selects(key("chat")), parsed.selects(key("code"))) == (True, False)

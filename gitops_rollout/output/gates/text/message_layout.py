@@ -347,8 +347,10 @@ def _instructions(key: WorkloadKey, context: GateContext, gate: Gate, wait_reaso
         return [f"{approve} Nothing changes until you do."]
     match state.phase:
         case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
-            retry = ["", f"    gitops-rollout gate retry {context.cli_target}"]
-            return [f"{approve} To try the aborted revision again:", *retry] if state.rejected else [approve]
+            if state.rejected is None:
+                return [approve]
+            retry = f"gitops-rollout gate retry {context.cli_target} --revision {state.rejected.revision}"
+            return [f"{approve} To try the aborted revision again:", "", f"    {retry}"]
         case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
             return [approve, *mid_update_rollback_lines(key, context)]
         case _:

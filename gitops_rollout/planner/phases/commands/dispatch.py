@@ -84,7 +84,29 @@ def why_impossible(inputs: PlanInput, builder: PlanBuilder) -> str:
     if builder.state._has_recorded_abort and inputs.command.kind is not CommandKind.ABORT:
         return "an abort is recorded, but has not begun; wait for the next pass, or run `abort` again"
     why_refused, _ = _COMMANDS[inputs.command.kind]
-    return why_refused(inputs, builder, inputs.command)
+    return _why_outdated(inputs, builder, inputs.command) or why_refused(inputs, builder, inputs.command)
+
+
+def _why_outdated(inputs: PlanInput, builder: PlanBuilder, command: Command) -> str:
+    """Refuse to promote or retry another revision than the one that the user has named."""
+    state = builder.state
+    if not command.revision or command.kind not in (CommandKind.PROMOTE, CommandKind.RETRY):
+        return ""
+    meant = [state.offered]
+    if command.kind is CommandKind.RETRY:
+        source = _find_source_revision(inputs, builder)
+        meant = [stopped.revision for stopped in (state.rejected, state.postponed) if stopped is not None]
+        if source is not None and source.id != state.stable:
+            # A held revision was in the source before the decision, so the user has been told of it.
+            held_by = [veto.revision for veto in vetoes.list_holding(inputs, builder, source)]
+            meant = [source.id, *held_by]
+        elif source is not None:
+            meant += [veto.revision for veto in vetoes.list_matching(inputs, builder, source)]
+    if command.revision in meant:
+        return ""
+    now = f"it would act on {meant[0]}" if any(meant) else "no revision waits"
+    status = f"gitops-rollout status {workload_ref(inputs.key)}"
+    return f"this command is for {command.revision}, but {now}; see {status}"
 
 
 def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
