@@ -72,7 +72,11 @@ def test_a_retry_of_an_aborted_revision_begins_anew() -> None:
 def test_new_revision_clears_the_rejection(command: Command) -> None:
     stage = rolling().run_command(command).source(groups(C)).settle()
     assert (stage.state.rejected, stage.gate and stage.gate.revision) == (None, stage.revision(C))
-    assert stage.source(groups(B)).settle().gate is not None
+    stage = stage.source(groups(B)).settle()
+    if command is Command.ABORT:
+        assert stage.gate is None
+        stage = stage.run_command(Command.RETRY).settle()
+    assert stage.gate is not None
 
 
 def test_aborted_revision_is_remembered_with_a_history_limit_of_zero() -> None:
