@@ -145,8 +145,8 @@ class ClearanceJudge:
         for key in counterparts:
             trial = Trial(change, record.workload(key))
             holding, later = _list_vetoes(trial)
-            if later and not answers.veto:
-                answers.veto = later[0].describe(name)
+            if not answers.veto and (doubts := later or _list_failures(trial)):
+                answers.veto = doubts[0].describe(name)
             if absence is not None and not holding:
                 continue
             outcome = judge_veto(holding[0]) if holding else trial.outcome
@@ -172,6 +172,19 @@ def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
             is_fix = not change.is_first and _may_be_fix(trial, veto)
             (earlier if is_fix else holding).append(veto)
     return holding, earlier
+
+
+def _list_failures(trial: Trial) -> list[Veto]:
+    """Return the other workload's automatic rollbacks of values that are new here, and not stable there."""
+    change, state = trial.change, trial.other.state
+    if state is None or not state.failures or change.is_first or change.state.is_down:
+        return []
+    passed = trial.shared.read_revision(state.stable) or {}
+    narrowed = []
+    for failure in (_rename_fields(recorded, trial) for recorded in reversed(state.failures)):
+        new = (value for value in failure.values if value.is_in(change.values, change.stable_values))
+        narrowed.append(failure.narrow(value for value in new if not value.is_in(passed)))
+    return [*filter(None, narrowed)]
 
 
 def _rename_fields(veto: Veto, trial: Trial) -> Veto:

@@ -222,7 +222,8 @@ def test_an_abort_holds_the_change_beside_it_and_names_the_cause(start, fields, 
     fleet.abort("eu", "errors")
     report = fleet.poll("us")
     assert (report.gate_branch, report.closed) == ("", "eu, where ms/chat -n serving was aborted (errors)")
-    assert "promote ms/chat -n serving --pipeline us --to" in status_of(report).waiting.how
+    command = f"promote ms/chat -n serving --revision {report.state.offered} --pipeline us --to"
+    assert command in status_of(report).waiting.how
 
     fleet.finish("eu")
     for version in range(3, 18):  # the failure outlasts newer commits, and the history's limit

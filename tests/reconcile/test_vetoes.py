@@ -15,7 +15,7 @@ from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests import gitrepo
 from tests.reconcile.support.fleet import PAIR, REGIONS, Fleet, with_args
-from tests.reconcile.support.specs import config, serving
+from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World, key
 
 pytestmark = pytest.mark.slow
@@ -67,7 +67,7 @@ def test_abort_names_the_revision_that_serves_the_hold_and_its_end(start):
     state = fleet.poll("eu").state
     assert f"{state.stable} (engine:1" in text
     assert f"Every revision with the image of {state.candidate} is held" in text
-    assert text.endswith("gitops-rollout gate retry ms/chat -n serving")
+    assert text.endswith(f"gitops-rollout gate retry ms/chat -n serving --revision {state.candidate}")
 
 
 @pytest.mark.parametrize("is_before", [True, False], ids=["before", "after"])
@@ -171,17 +171,21 @@ def test_the_rejected_revision_itself_needs_a_retry_whenever_it_is_committed(sta
 
 @pytest.mark.parametrize(("version", "doubts"), [(2, ["VALUES_REJECTED"]), (3, [])])
 def test_a_value_that_failed_a_check_returns_only_by_a_merge(start, version, doubts):
-    fleet = start(
-        fields="steps: [{replicas: 1, checks: [{name: eval, external: true, onFailure: Rollback}]}, 100%]"
-    )
-    start_canary(fleet)
+    fleet = start(REGIONS)
+    checked = "{steps: [{replicas: 1, checks: [{name: eval, external: true, onFailure: Rollback}]}, 100%]}"
+    fleet.world.commit({"eu/policy.yaml": policy(spec=checked)})
+    fleet.commit(2, edit=with_args("--stamp=1"))
+    fleet.finish("staging")
+    assert fleet.step("eu")
     (check,) = fleet.poll("eu").awaited_checks
     verdict = CheckVerdict(check.name, check.revision, check.attempt, False)
     fleet.poll("eu", Command(CommandKind.CHECK, verdict=verdict))
     end_return(fleet)
-    fleet.commit(version, edit=LOG)
-    assert list_doubts(fleet, "eu") == doubts
-    assert ("(`engine:2`), which failed and was rolled back" in read_gate(fleet)) is bool(doubts)
+    fleet.commit(version, edit=with_args("--stamp=2"))
+    fleet.finish("staging")
+    for name in ("eu", "us"):
+        assert list_doubts(fleet, name) == doubts
+        assert ("(`engine:2`), which failed and was rolled back" in read_gate(fleet, name)) is bool(doubts)
 
 
 def test_a_reason_stays_text_in_the_gate(start):

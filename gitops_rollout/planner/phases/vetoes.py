@@ -192,8 +192,7 @@ def find_clearance(inputs: PlanInput, builder: PlanBuilder, revision: Revision) 
     applying = list_applying(inputs, builder, revision)
     if not applying:
         # While nothing serves, another try can do no harm, and waiting for a person does.
-        is_down = state.brokenStable or state.lostStable or state.is_waking
-        failed = _narrow(inputs, builder, revision, () if is_down else state.failures)
+        failed = _narrow(inputs, builder, revision, () if state.is_down else state.failures)
         return Clearance(veto=failed[0].describe() if failed else "")
     cause = f"{inputs.installation}/failed"
     promoted = state.approvals.promotion

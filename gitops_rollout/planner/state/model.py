@@ -692,8 +692,12 @@ class State:
     @property
     def must_not_wait(self) -> bool:
         """Return whether nothing serves until the new revision does, so that only `complete` may wait."""
-        is_stable_up = self.candidate is None and not (self.is_waking or self.lostStable or self.brokenStable)
-        return self.runs_without_stable and not is_stable_up
+        return self.runs_without_stable and (self.candidate is not None or self.is_down)
+
+    @property
+    def is_down(self) -> bool:
+        """Return whether stable serves nothing, although no rollout has stopped it."""
+        return self.is_waking or self.lostStable or self.brokenStable
 
     @property
     def is_replacing_load(self) -> bool:

@@ -18,7 +18,7 @@ def suggest_retry(key: WorkloadKey, revision: str, pipeline: str = "") -> str:
 def suggest_override(
     key: WorkloadKey, revision: str | None, step: str, pipeline: str = "", *, skips_soak: bool = False
 ) -> str:
-    target = f"{workload_ref(key)} --revision {revision} --to {step}{_select(pipeline)}"
+    target = f"{workload_ref(key)} --revision {revision}{_select(pipeline)} --to {step}"
     return f"gitops-rollout promote {target}{' --skip-soak' if skips_soak else ''} --override --reason TEXT"
 
 
