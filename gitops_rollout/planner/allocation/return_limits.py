@@ -39,12 +39,23 @@ def candidate_need(now: Allocation, goal: Goal) -> dict[str, int]:
     replicas = _replicas_for(now, targets)
     if _must_make_room(now, goal):
         return _free_resized_replica(now, replicas)
+    if now.budget.is_room_contested and now.route.weight:
+        replicas = _cover_missing(now, targets, replicas)
     entry = now.route.entry
     if now.route.division is not Division.PODS or not replicas.get(entry):
         return replicas
     # A Service ignores the weight. One frontend beside one of stable's keeps half of the requests.
     share = 100 * replicas[entry] // (replicas[entry] + now.stable.wanted.get(entry, 0))
     return _replicas_for(now.at_weight(max(now.route.weight, share)), targets) | {entry: replicas[entry]}
+
+
+def _cover_missing(now: Allocation, targets: Counts, replicas: Counts) -> dict[str, int]:
+    """Keep the replicas that stand in for stable's missing ones, even if their weight is lower than that."""
+    result = dict(replicas)
+    for name in replicas.keys() & targets.keys() & now.stable.ready.keys():
+        missing = now.sizes(name).to_candidate(targets[name] - now.stable.ready[name], round_up=True)
+        result[name] = max(result[name], min(now.candidate.published[name], missing))
+    return result
 
 
 def _free_resized_replica(now: Allocation, replicas: Counts) -> dict[str, int]:

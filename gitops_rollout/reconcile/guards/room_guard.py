@@ -175,8 +175,12 @@ def _find_return_hold(
         return None  # stable's pods are not counted either, so nothing moves
     wait = inputs.observation.capacity_waits.get(before.stable)
     kind = inputs.kind.under(before.strategy)
-    stopped = count_round(kind, before)
-    started = {name: max(1, Sizes.of(kind, before, name).to_stable(count)) for name, count in stopped.items()}
+    stopped, started = {}, {}
+    for name, count in count_round(kind, before).items():
+        sizes = Sizes.of(kind, before, name)
+        started[name] = max(1, sizes.to_stable(count))
+        # A larger replica needs the room of several rounds, and a pending pod can take it after the last.
+        stopped[name] = max(count, sizes.to_candidate(started[name], round_up=True))
     forecast = forecast_room(
         cluster.list_if_allowed,
         history.spec(inputs.key, stable.text, controls_of(kind, before, before.stable)),

@@ -64,6 +64,7 @@ FOUND_FAULTS = {
     "a larger replica in place stopped its predecessor before its node had come": 3007384,
     "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
     "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
+    "a return for a newer commit freed the room of a larger replica for an older pending pod": 4100013,
 }
 
 OPEN_FAULTS = {
