@@ -1,6 +1,6 @@
 """Run random policies, fleets and faults, and compare the lost minutes with those that the policies need.
 
-python -m tests.preview.simulate.outage_goal --runs 1000 --first-seed 3000000 --jobs 2
+python -m tests.preview.simulate.outage_goal --runs 1000 --first-seed 6000000 --jobs 2
 python -m tests.preview.simulate.outage_goal --runs 1 --first-seed 7 --trace
 """
 
@@ -11,6 +11,7 @@ import sys
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import nullcontext
 from copy import replace
 from dataclasses import dataclass, field
 from datetime import timedelta
@@ -28,11 +29,13 @@ from gitops_rollout.preview.simulate.mistakes import Mistake
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD
 from gitops_rollout.reconcile import publisher
 from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.support import derived_policies
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.fleet import Fleet, Member
 from tests.preview.simulate.support.needed_minutes import Need, Rounds
 from tests.preview.simulate.support.needed_room import lacks_room
 from tests.preview.simulate.support.random_policies import build_source, draw_policy, with_service_route
+from tests.written_policies import nothing_derived
 
 FIRST_WIDE_SEED = 100_000
 """Lower seeds draw no Deployment, Service route or everyday event, so pinned ones keep their scenarios."""
@@ -40,8 +43,12 @@ FIRST_RESIZED_SEED = 1_000_000
 """From here on, each commit also changes the GPUs of a replica and the count."""
 FIRST_RESIZED_AUTOSCALED_SEED = 2_000_000
 """From here on, that also goes for the workloads whose count an autoscaler owns."""
-FIRST_MIXED_SEED = 3_000_000
-"""From here on, half of the runs are resized. Use these seeds for new runs."""
+FIRST_HALF_RESIZED_SEED = 3_000_000
+"""From here on, half of the runs are resized."""
+FIRST_DERIVED_SEED = 5_000_000
+"""From here on, each workload has no policy, or the shortest. Lower seeds run without any derived field."""
+FIRST_MIXED_SEED = 6_000_000
+"""From here on, half of the workloads have a written policy again. Use these seeds for new runs."""
 _RESIZINGS = ((4, 1), (4, 2), (2, 1), (6, 2), (3, 2), (1, 2), (1, 4), (2, 4), (2, 6), (2, 3))
 """The replicas before and after. Both revisions need the same GPUs in all."""
 _MINUTE = timedelta(minutes=1)
@@ -71,9 +78,28 @@ class Outcome:
 
 
 def _is_resized(seed, policy):
-    if seed >= FIRST_MIXED_SEED:
+    if seed >= FIRST_HALF_RESIZED_SEED:
         return Random(f"resized {seed}").random() < 0.5
     return seed >= (FIRST_RESIZED_AUTOSCALED_SEED if "replicasFrom" in policy else FIRST_RESIZED_SEED)
+
+
+def _is_derived(seed, name):
+    if seed >= FIRST_MIXED_SEED:
+        return Random(f"derived {seed} {name}").random() < 0.5
+    return seed >= FIRST_DERIVED_SEED
+
+
+def _draw_sizes(rng, policy, *, is_divided, is_resized):
+    """Return the replicas, and how the commit changes them and their GPUs."""
+    replicas = rng.choice((1, 1, 2, 2, 3, 4))
+    if "downtime" in policy.get("capacity", ()) and rng.random() < 0.6:
+        replicas = 1
+    if not is_resized:
+        return max(replicas, 1 + is_divided), {}
+    needs_two = is_divided or policy.get("capacity", {}).keys() == {"maxSurge", "maxUnavailable"}
+    replicas, new = rng.choice([pair for pair in _RESIZINGS if min(pair) > needs_two])
+    total = lcm(replicas, new)
+    return replicas, {"gpus": (total // replicas, total // new), "new_replicas": new}
 
 
 def draw_member(rng, name, pool, faults, load_minutes, *, seed):
@@ -82,29 +108,26 @@ def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     kind = rng.choice(("serving", "serving", "serving", "serving", "multi-node", "graph"))
     if is_wide and rng.random() < 0.4:
         kind = "deployment"
-    policy = draw_policy(rng, kind, load_minutes)
+    setup = derived_policies.draw_setup(rng, kind) if _is_derived(seed, name) else None
+    policy = {} if setup else draw_policy(rng, kind, load_minutes)
     if is_wide and {"strategy", "gateway"} <= policy.keys() and rng.random() < 0.5:
         policy = with_service_route(policy, kind)
-    replicas = rng.choice((1, 1, 2, 2, 3, 4))
-    if "downtime" in policy.get("capacity", ()) and rng.random() < 0.6:
-        replicas = 1
-    if "adopt" in policy or (kind == "graph" and "strategy" not in policy):
-        replicas = max(2, replicas)  # one object needs two replicas to divide traffic
-    resizing = {}
     is_resized = _is_resized(seed, policy)
-    if is_resized:
-        is_divided = "adopt" in policy or (kind == "graph" and "strategy" not in policy)
-        needs_two = is_divided or policy.get("capacity", {}).keys() == {"maxSurge", "maxUnavailable"}
-        replicas, new = rng.choice([pair for pair in _RESIZINGS if min(pair) > needs_two])
-        total = lcm(replicas, new)
-        resizing = {"gpus": (total // replicas, total // new), "new_replicas": new}
-    source = build_source(name, kind, replicas, policy, **resizing)
+    # One object needs two replicas to divide traffic.
+    is_divided = "adopt" in policy or (kind == "graph" and not setup and "strategy" not in policy)
+    replicas, resizing = _draw_sizes(rng, policy, is_divided=is_divided, is_resized=is_resized)
+    if setup:
+        source = derived_policies.build_source(name, kind, replicas, setup, **resizing)
+    else:
+        source = build_source(name, kind, replicas, policy, **resizing)
     member = Member(source, pool, faults, rng.getrandbits(32), load_minutes * _MINUTE)
     member.review_time = rng.choice((0, 0, 0, 10, 120)) * _MINUTE
     shown = {name: name in ("gateway", "adopt", "releaseGroups") or value for name, value in policy.items()}
-    member.summary = f"{name}: {kind}, {replicas} replicas, review {member.review_time}, {json.dumps(shown)}"
+    member.summary = f"{name}: {kind}, {replicas} replicas, review {member.review_time}, "
+    member.summary += str(setup or json.dumps(shown))
     member.summary += f", {resizing}" if resizing else ""
     member.kind = kind
+    member.is_derived = setup is not None
     member.is_resized = is_resized
     member.new_replicas = resizing.get("new_replicas", replicas)
     drains = 2 if kind == "graph" else 1
@@ -230,7 +253,18 @@ def _find_rounds(member, revision):
         member.rounds.former_replicas if name == first else member.rounds.replicas
         for name in (stable, revision)
     )
-    return replace(member.rounds, former_replicas=old, replicas=new)
+    return replace(member.rounds, policy=_find_policy(member, revision), former_replicas=old, replicas=new)
+
+
+def _find_policy(member, revision=None):
+    """Return the policy of a revision's rollout, or of the last. A derived one depends on the free GPUs."""
+    states = (snapshot.state for snapshot in reversed(member.snapshots) if member.is_derived)
+    found = (
+        state.accepted.parsed_policy
+        for state in states
+        if state.offered and revision in (None, state.offered)
+    )
+    return next(found, member.rounds.policy)
 
 
 def find_need(member):
@@ -297,6 +331,7 @@ def judge(member, fleet, outcome):
     ]
     failures += _judge_minutes(member, outcome.totals)
     outcome.totals["workloads"] += 1
+    outcome.totals["workloads with a derived policy"] += member.is_derived
     outcome.totals["workloads resized"] += member.is_resized
     rejections = [snapshot.state.rejected for snapshot in member.snapshots if snapshot.state.rejected]
     if member.is_aborted:
@@ -373,12 +408,17 @@ def run_seed(seed, *, trace=False):
     outcome = Outcome(seed)
     started = time.process_time()
     # The description of a change in reports and pull requests would take a third of the time.
-    with patch.object(publisher, "offered_impact", lambda *_: None):
+    with (
+        patch.object(publisher, "offered_impact", lambda *_: None),
+        nothing_derived() if seed < FIRST_DERIVED_SEED else nullcontext(),
+    ):
         fleet = draw_fleet(seed)
         spare = fleet.pool.free
         fleet.run(_HOURS, until=partial(_is_over, fleet))
-    for member in fleet.members:
-        judge(member, fleet, outcome)
+        for member in fleet.members:
+            member.rounds = replace(member.rounds, policy=_find_policy(member))
+        for member in fleet.members:
+            judge(member, fleet, outcome)
     outcome.totals["CPU seconds"] = time.process_time() - started
     if trace:
         print(f"{spare} spare GPUs; node autoscaler: {fleet.pool.node_delay}")
@@ -390,6 +430,8 @@ def print_trace(fleet):
     rows = []
     for member in fleet.members:
         print(member.summary, member.world.source.edits, f"load {member.rounds.load_minutes}m")
+        for derived in dict.fromkeys(repr(each.state.accepted.derived) for each in member.snapshots):
+            print(" ", derived)
         rows += [(snapshot.now, member.key.name, snapshot.tick, snapshot) for snapshot in member.snapshots]
     for now, name, tick, snapshot in sorted(rows, key=lambda row: row[:3]):
         if snapshot.description in ("decides", "answers", "is applied", "closes a gate"):

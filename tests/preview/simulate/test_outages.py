@@ -22,7 +22,7 @@ from tests.drawn import LONG, SEED
 from tests.preview.simulate import outage_goal
 from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.shortfall import judge_shortfall
-from tests.preview.simulate.outage_goal import FIRST_MIXED_SEED, FIRST_WIDE_SEED, run_seed
+from tests.preview.simulate.outage_goal import FIRST_DERIVED_SEED, FIRST_MIXED_SEED, FIRST_WIDE_SEED, run_seed
 from tests.preview.simulate.support.fleet import Fleet, Member
 from tests.preview.simulate.support.full_cluster import DOWNTIME, LOAD_TIME, NO_SURGE, gpu_source, prepare
 from tests.preview.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS, NEW_GRAPH
@@ -558,9 +558,12 @@ def mark_if_open(seed):
     return pytest.param(seed, marks=marks)
 
 
-SEEDS = sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values(), *OPEN_FAULTS.values()})
+DERIVED_SEEDS = range(FIRST_DERIVED_SEED, FIRST_DERIVED_SEED + (0 if SEED else 100 if LONG else 4))
+"""Fresh seeds draw derived policies too."""
+SEEDS = sorted({*DRAWN_SEEDS, *DERIVED_SEEDS, *FOUND_FAULTS.values(), *OPEN_FAULTS.values()})
 
 
+@pytest.mark.derived  # `run_seed` turns the derivation off for the seeds that draw no such policy
 @pytest.mark.parametrize("seed", [*map(mark_if_open, SEEDS)])
 def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []
