@@ -11,6 +11,7 @@ abort, `shortfall` missing capacity, and `unattended_checks` the commits made wi
 checks that a rollout ends, within bounds on time and commits.
 
 The checks read a `snapshot` with further facts, and the `ledger` of past events, which `bookkeeping` fills.
+`lost_stable` tells a lost stable from one that reloads.
 `shortfall_clock` times missing capacity, and `pool_member` counts a workload's GPUs. `excuses` lists the
 events that suspend an invariant, and `coverage` counts how often each was judged. `replica_sizes` compares
 replicas of different sizes, and `deletion` finds the components that cannot be scaled to zero.

@@ -41,7 +41,7 @@ def record_commit(
     if (
         before is not None
         and before.specs != after.specs
-        and (after.has_downtime or _is_lost(world.snapshot, state))
+        and (after.has_downtime or _is_lost(ledger, world.snapshot, state))
     ):
         ledger = replace(ledger, downtime=True)
     if merged is not None:
@@ -76,10 +76,11 @@ def record_commit(
     return _record_scaling(ledger, world.kind_of(after), previous, state)
 
 
-def _is_lost(snapshot: JudgedSnapshot, state: State) -> bool:
+def _is_lost(ledger: Ledger, snapshot: JudgedSnapshot, state: State) -> bool:
     """Return whether the service has given up a stable that a fault really keeps from serving."""
     return (
         bool(state.lostStable)
+        and ledger.lost_stable == state.stable
         and snapshot.is_recovering(state.stable)
         and not snapshot.can_serve(state.stable)
     )

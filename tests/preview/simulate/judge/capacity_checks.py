@@ -1,7 +1,7 @@
 """Invariants of GPUs and of the pace of an abort.
 
 Most describe a state in which a rollout must not wait, so they are checked when all actors are idle and the
-clock is about to advance. Each returns a description of the violation, or an empty string.
+clock is about to advance. Each returns a description of the violation, an `Excuse`, or an empty string.
 """
 
 from datetime import timedelta
@@ -16,7 +16,7 @@ from gitops_rollout.planner.timeline.rows import ReplicaCount
 from gitops_rollout.preview.simulate.world import World
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from tests.preview.simulate.judge.catalog import FREES_GPUS, KEEPS_TO_CAPACITY, USES_STABLE
-from tests.preview.simulate.judge.excuses import excuses_of_step
+from tests.preview.simulate.judge.excuses import LONGEST_ABSENCE, Excuse, excuses_of_step
 from tests.preview.simulate.judge.shortfall_clock import is_removing_failure
 from tests.preview.simulate.judge.step_checks import format_share
 
@@ -68,10 +68,12 @@ def _ready_stable_has_traffic(world: World, state: State) -> str:
     # The last of the traffic moves by a gate, which waits for `timeouts.settle`.
     settle = timedelta(seconds=state.accepted.parsed_policy.timeouts.settle)
     is_settling = capacity >= 1 and world.now <= parse_timestamp(state.since.changed) + settle
-    if _is_stable_registering(world, state) or (capacity < 1 and _has_least_share(world, state)):
-        return ""
     if not share or is_settling or share * 100 <= ceil(100 * (1 - capacity)):
         return ""
+    if _is_stable_registering(world, state):
+        return Excuse.REGISTERING
+    if capacity < 1 and _has_least_share(world, state) and _may_keep_frontend(world, state, capacity):
+        return Excuse.LAST_FRONTEND
     return (
         f"{state.candidate} keeps {format_share(share)}, although stable can carry {format_share(capacity)}"
     )
@@ -84,6 +86,19 @@ def _has_least_share(world: World, state: State) -> bool:
         return False
     serving = world.snapshot.serving_counts.get(state.candidate or "", {})
     return len(serving) > 1 and serving.get(route.component, ReplicaCount()).ready == 1
+
+
+def _may_keep_frontend(world: World, state: State, capacity: Fraction) -> bool:
+    """Return whether stable has had less than an abort's deadline to gain a replica.
+
+    A candidate that has not failed has no deadline, and may serve for as long as a person may be absent.
+    """
+    judge, wait = world.monitor, (state.attempt, capacity)
+    if judge.last_frontend is None or judge.last_frontend[0] != wait:
+        judge.last_frontend = wait, world.now
+    limit = max(state.limits.reload, state.limits.load) + _REACTION_TIME
+    waited = world.now - judge.last_frontend[1]
+    return waited <= (limit if is_removing_failure(world.snapshot) else LONGEST_ABSENCE)
 
 
 def _is_stable_registering(world: World, state: State) -> bool:
@@ -134,7 +149,7 @@ def _candidate_makes_room(world: World, state: State) -> str:
     is_contested = pool is not None and bool(pool._list_queue(world.scheduler))
     may_stay = state.published.has_traffic and not is_removing_failure(snapshot)
     if may_stay and (is_contested or must_give_up_capacity(world, state)):
-        return ""
+        return Excuse.NO_ROOM
     allowed = _REACTION_TIME
     if not state.published.has_traffic:
         allowed += timedelta(seconds=state.accepted.parsed_policy.timeouts.drain)
@@ -152,8 +167,10 @@ def _replicas_keep_to_capacity(world: World, state: State) -> str:
     """
     snapshot = world.snapshot
     max_surge = state.accepted.parsed_policy.capacity.max_surge
-    if max_surge is None or state.has_former_sizes or snapshot.ledger.replicas_changed:
+    if max_surge is None:
         return ""
+    if state.has_former_sizes or snapshot.ledger.replicas_changed:
+        return Excuse.SCALING
     minimums = snapshot.kind.guarantees(state.accepted.controls).min_replicas
     starting = {*world.scheduler.pending, *world.loading.ready_at}
     for pod in snapshot.pods:

@@ -5,10 +5,10 @@ docstring of each check function states its rule in full. To add an invariant, w
 and add its ID to docs/internals/simulator.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.workloads.protocol import Kind
 from tests.preview.simulate.judge import commit_checks as commits
 from tests.preview.simulate.judge import in_place_checks as in_place
 from tests.preview.simulate.judge import parallel_checks, step_checks, unattended_checks
@@ -79,7 +79,13 @@ PARALLEL_INVARIANTS = (
         step_check=parallel_checks.every_component_serves,
         needs_careful_users=True,
         applies_to=is_parallel,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
+        excuses=(
+            Excuse.SCALED_TO_ZERO,
+            Excuse.BLIND_ROLLBACK,
+            Excuse.BLIND_DRAIN,
+            Excuse.ACCEPTED_DOWNTIME,
+            Excuse.NOTHING_SERVES,
+        ),
     ),
     Invariant(
         "components-cover-traffic-share",
@@ -180,6 +186,7 @@ ROUTER_INVARIANTS = (
         "chosen-workers-are-found",
         "a router discovers the workers that its policy selects",
         step_check=routers.chosen_workers_are_found,
+        excuses=(Excuse.CARELESS_USER,),
     ),
 )
 """Invariants of routers that receive a policy through the management API."""
@@ -321,6 +328,10 @@ INVARIANTS = (
         "a step is proven only by pods of the candidate that served in it",
         step_check=step_checks.step_is_served,
         needs_careful_users=True,
+        excuses=(
+            Excuse.STABLE_LOST,
+            Excuse.SKIPPED_STEP,
+        ),
     ),
     Invariant(
         "stable-is-all-that-runs",
@@ -370,7 +381,13 @@ INVARIANTS = (
         "every revision with traffic has a ready pod",
         step_check=step_checks.requests_find_pods,
         needs_careful_users=True,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.BLIND_ROLLBACK, Excuse.BLIND_DRAIN, Excuse.ACCEPTED_DOWNTIME),
+        excuses=(
+            Excuse.SCALED_TO_ZERO,
+            Excuse.BLIND_ROLLBACK,
+            Excuse.BLIND_DRAIN,
+            Excuse.ACCEPTED_DOWNTIME,
+            Excuse.NOTHING_SERVES,
+        ),
     ),
     Invariant(
         "replicas-cover-traffic-share",
@@ -378,7 +395,14 @@ INVARIANTS = (
         step_check=step_checks.replicas_cover_traffic_share,
         needs_careful_users=True,
         applies_to=is_single_object,
-        excuses=(Excuse.SCALED_TO_ZERO, Excuse.ROLLBACK_DEADLINE, Excuse.BLIND_DRAIN, Excuse.STABLE_DOWN),
+        excuses=(
+            Excuse.SCALED_TO_ZERO,
+            Excuse.ROLLBACK_DEADLINE,
+            Excuse.BLIND_DRAIN,
+            Excuse.STABLE_DOWN,
+            Excuse.ABORT,
+            Excuse.POD_FAULT,
+        ),
     ),
     Invariant(
         "traffic-returns-to-restored-stable",
@@ -442,7 +466,14 @@ INVARIANTS = (
         "doubt-holds-rollout",
         "only a merge begins a round of a rollout that is suspended, or whose spec or policy is invalid",
         unattended_checks.doubt_holds_rollout,
-        excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED),
+        excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED, Excuse.ROLLBACK),
+    ),
+    Invariant(
+        "only-faults-lose-stable",
+        "stable counts as lost only if a fault keeps it from starting",
+        unattended_checks.only_faults_lose_stable,
+        needs_careful_users=True,
+        excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
         "only-people-waive-checks",
@@ -496,6 +527,7 @@ PROVEN = Invariant("steps-are-proven", "no gate opens before the previous commit
 CHECKED = Invariant(
     "checks-hold-steps",
     "no step advances before the checks of the previous step pass or are waived, unless stable is lost",
+    excuses=(Excuse.STABLE_LOST,),
 )
 BOUNDED_TIME = Invariant(
     "bounded-time", "within a bounded time, a rollout ends or reports that a person must act"
@@ -505,18 +537,24 @@ USES_STABLE = Invariant(
     "abort-uses-ready-stable",
     "no ready stable pod is idle while an abandoned revision has traffic",
     needs_careful_users=True,
+    excuses=(
+        Excuse.LAST_FRONTEND,
+        Excuse.REGISTERING,
+    ),
 )
 FREES_GPUS = Invariant(
     "abort-frees-gpus",
     "no abort waits for GPUs that the candidate holds",
     needs_careful_users=True,
     applies_to=is_parallel,
+    excuses=(Excuse.NO_ROOM,),
 )
 KEEPS_TO_CAPACITY = Invariant(
     "replicas-keep-to-capacity",
     "a rollout waits for no replica beyond its maxSurge",
     needs_careful_users=True,
     applies_to=is_parallel,
+    excuses=(Excuse.SCALING,),
 )
 STOP_KEEPS_PODS = Invariant("emergency-stop-keeps-pods", "no pod is stopped while Git is down")
 WAITS_FOR_ROOM = Invariant("waiting-is-not-failing", "a lack of GPUs rejects no revision")
@@ -566,11 +604,10 @@ def check_commit(tick: int, change: CommitChange, coverage: Coverage | None = No
     """Yield the violations in a commit of the service."""
     present = excuses_of_commit(change)
     for invariant in INVARIANTS:
-        check = invariant.commit_check
-        if check is None or not _must_judge(invariant, change.kind, change.after.state, present, coverage):
-            continue
-        if description := check(change):
-            yield Violation(tick, invariant, description)
+        if invariant.commit_check is not None and invariant.applies_to(change.kind):
+            check = partial(invariant.commit_check, change)
+            if description := _run_check(invariant, check, change.after.state, present, coverage):
+                yield Violation(tick, invariant, description)
 
 
 def check_step(
@@ -579,20 +616,23 @@ def check_step(
     """Yield the violations after a step."""
     present = excuses_of_step(after)
     for invariant in INVARIANTS:
-        check = invariant.step_check
-        if check is None or not _must_judge(invariant, after.kind, after.state, present, coverage):
-            continue
-        if description := check(before, after):
-            yield Violation(after.tick, invariant, description)
+        if invariant.step_check is not None and invariant.applies_to(after.kind):
+            check = partial(invariant.step_check, before, after)
+            if description := _run_check(invariant, check, after.state, present, coverage):
+                yield Violation(after.tick, invariant, description)
 
 
-def _must_judge(
-    invariant: Invariant, kind: Kind, state: State | None, present: set[Excuse], coverage: Coverage | None
-) -> bool:
-    """Return whether an invariant applies and is not excused, and count the tick if it applies."""
-    if not invariant.applies_to(kind):
-        return False
-    excuses = invariant.accepted_excuses(present) if present else present
+def _run_check(
+    invariant: Invariant,
+    check: Callable[[], str],
+    state: State | None,
+    present: set[Excuse],
+    coverage: Coverage | None,
+) -> str:
+    """Return the violation unless it is excused, and count the tick."""
+    violation, excuses = "", invariant.accepted_excuses(present) if present else present
+    if not excuses:
+        violation, excuses = invariant.read_result(check())
     if coverage is not None and (invariant.id not in _ROUTER_IDS or (state and state.routerPolicy)):
         coverage.record(invariant, excuses, has_candidate=bool(state and state.candidate))
-    return not excuses
+    return violation

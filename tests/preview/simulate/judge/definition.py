@@ -41,9 +41,9 @@ def is_parallel(kind: Kind) -> bool:
 class Invariant:
     """A property that must hold throughout a simulation.
 
-    At most one of `commit_check` and `step_check` is set. Both return a description of the violation, or an
-    empty string. An invariant with neither is checked elsewhere, for a whole pass of the service or a whole
-    run.
+    At most one of `commit_check` and `step_check` is set. Both return a description of the violation, an
+    `Excuse`, or an empty string. An invariant with neither is checked elsewhere, for a whole pass of the
+    service or a whole run.
     """
 
     id: str
@@ -67,6 +67,13 @@ class Invariant:
         """Return those of the present excuses that suspend it."""
         careless = (Excuse.CARELESS_USER,) if self.needs_careful_users else ()
         return present.intersection(self.excuses + careless)
+
+    def read_result(self, result: str) -> tuple[str, set[Excuse]]:
+        """Return the violation and the excuses in a check's result. An excuse that is not listed is none."""
+        if not isinstance(result, Excuse):
+            return result, set()
+        excuses = self.accepted_excuses({result})
+        return "" if excuses else f"it does not accept the excuse {result}", excuses
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,10 +1,12 @@
 """The events that suspend an invariant because the service cannot prevent their effect, and when each ends.
 
 The `Judge` records the cause in the `Ledger`. `expire_excuses` removes it once the cluster has got
-over it. The catalog lists the excuses that each invariant accepts.
+over it. A check returns an excuse itself if only it can tell that the excuse applies. Either way, the catalog
+lists the excuses that each invariant accepts, and the coverage counts them.
 """
 
 from dataclasses import replace
+from datetime import timedelta
 from enum import StrEnum
 
 from gitops_rollout.planner.state.model import State
@@ -12,6 +14,9 @@ from gitops_rollout.planner.state.phase import RolloutPhase
 from tests.preview.simulate.judge.commit_checks import CommitChange
 from tests.preview.simulate.judge.ledger import Ledger
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
+
+LONGEST_ABSENCE = timedelta(minutes=1440)
+"""The limit of a wait that only a person or another team can end."""
 
 
 class Excuse(StrEnum):
@@ -37,6 +42,13 @@ class Excuse(StrEnum):
     AWAITS_MERGE = "awaits-merge"
     HEADER_STEP = "header-step"
     MAKING_ROOM = "making-room"
+    STABLE_LOST = "stable-lost"
+    NOTHING_SERVES = "nothing-serves"
+    LAST_FRONTEND = "last-frontend"
+    REGISTERING = "registering"
+    ROLLBACK = "rollback"
+    SKIPPED_STEP = "skipped-step"
+    SCALING = "scaling"
 
 
 def excuses_of_step(snapshot: JudgedSnapshot) -> set[Excuse]:

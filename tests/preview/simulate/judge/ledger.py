@@ -65,6 +65,8 @@ class Ledger:
     """Whether an abort found no GPUs for stable beyond those that the candidate's traffic needs."""
     stable_down: bool = False
     """Whether the candidate got all traffic because a fault kept stable from serving."""
+    lost_stable: str | None = None
+    """The stable revision, if a fault has left one of its components without a pod that could start."""
     load: int = 0
     """The replicas that all traffic needs, where a scaler follows that. 0 means those of the old spec."""
     served_steps: frozenset[tuple[int, str | None]] = frozenset()

@@ -2,6 +2,7 @@
 
 from copy import copy
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
@@ -14,6 +15,7 @@ from tests.preview.simulate.judge import (
     capacity_checks,
     catalog,
     liveness,
+    lost_stable,
     pass_checks,
     shortfall,
 )
@@ -38,6 +40,8 @@ class Judge(Monitor):
     shortfall: ShortfallClock = field(default_factory=ShortfallClock)
     revision_specs: dict[str, Object] = field(default_factory=dict)
     """The recorded spec of each revision."""
+    last_frontend: tuple[object, datetime] | None = None
+    """The attempt and stable's capacity at which a last frontend keeps its share, and since when."""
     was_scaled: bool = False
     """Whether a source commit has changed only the replicas."""
     _known_revisions: set[str] = field(default_factory=set)
@@ -58,6 +62,8 @@ class Judge(Monitor):
     def judge(self, world, invariant, violation="", excuses=()):
         """Count a check of an invariant of a whole pass or run, and record its violation, if any."""
         state = world.snapshot.state
+        violation, claimed = invariant.read_result(violation)
+        excuses = {*excuses, *claimed}
         self.coverage.record(invariant, excuses, has_candidate=bool(state and state.candidate))
         is_repeated = any(
             (known.invariant, known.description) == (invariant, violation) for known in self.violations[-2:]
@@ -91,6 +97,8 @@ class Judge(Monitor):
             self.ledger = self.ledger.with_scaling(before, after)
 
     def on_pass(self, world, service, command, outside, observed):
+        has_caught_up = not service.has_pushes and observed is world.snapshot
+        self.ledger = lost_stable.record_loss(self.ledger, world, has_caught_up=has_caught_up)
         if service.has_pushes:
             context = bookkeeping.describe_pass(world, service, command, outside, observed)
             self._pass_contexts |= {
@@ -111,7 +119,7 @@ class Judge(Monitor):
 
     def _check_pass(self, world, checks, service):
         for check, invariant in checks.items():
-            self.judge(world, invariant, check(service))
+            self.judge(world, invariant, check(service, self.ledger))
 
     def on_push(self, world, service, ref):
         if ref != MAIN:

@@ -35,6 +35,7 @@ from tests.preview.simulate.judge.commit_checks import (
     routed_share,
 )
 from tests.preview.simulate.judge.deletion import components_stopped_by_deletion
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.replica_sizes import count_full_size, weigh_stable_replica
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 from tests.preview.simulate.judge.step_checks import aborts_during_outage, format_share
@@ -293,8 +294,10 @@ def routers_keep_to_their_graph(_before: JudgedSnapshot, after: JudgedSnapshot) 
 def every_component_serves(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a revision with traffic has at least one ready replica of each component."""
     state, serving_replicas = after.state, after.serving_counts
-    if state is None or aborts_during_outage(before, after):
+    if state is None:
         return ""
+    if aborts_during_outage(before, after):
+        return Excuse.NOTHING_SERVES
     for revision in sorted(after.traffic_split.revisions & after.ledger.approved_revisions):
         names = _routed_components(after, state, revision)
         lacking = [
@@ -414,7 +417,7 @@ def desired_replicas_serve(before: JudgedSnapshot, after: JudgedSnapshot) -> str
         return ""
     no_room = state.phase is not RolloutPhase.ROLLING_OUT and sizing.has_no_surge_room(kind, state)
     if no_room:
-        return ""
+        return Excuse.NO_ROOM
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable
     groups = sum(after.assured_replicas.values())
     missing = Fraction(unavailable.rounded_down(groups))

@@ -3,8 +3,8 @@
 Under Cluster proof the service observes a gate's preconditions (its facts) itself, instead of leaving them to
 the reviewer.
 
-Each check inspects the last plan of a `SimulatedService` and returns a description of the violation, or an
-empty string. The tables at the end group the checks by when they run.
+Each check inspects the last plan of a `SimulatedService` and returns a description of the violation, an
+`Excuse`, or an empty string. The tables at the end group the checks by when they run.
 """
 
 from collections.abc import Callable, Mapping
@@ -33,9 +33,11 @@ from tests.preview.simulate.judge.catalog import (
 )
 from tests.preview.simulate.judge.commit_checks import count_step_replicas, uses_cluster_proof
 from tests.preview.simulate.judge.definition import Invariant
+from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.judge.ledger import Ledger
 
 
-def gate_opens_when_proven(service: SimulatedService) -> str:
+def gate_opens_when_proven(service: SimulatedService, _ledger: Ledger) -> str:
     """Check that, under Cluster proof, a gate opens only on observed facts about an earlier commit."""
     plan = service.last_rendered.plan if service.last_rendered is not None else None
     if plan is None or plan.gate_to_open is None or not uses_cluster_proof(plan.state):
@@ -58,7 +60,7 @@ def _publishes_objects(service: SimulatedService) -> bool:
     )
 
 
-def checks_have_passed(service: SimulatedService) -> str:
+def checks_have_passed(service: SimulatedService, ledger: Ledger) -> str:
     """Check that, under Cluster proof, no step is offered or taken until the current step's checks pass."""
     rendered = service.last_rendered
     if rendered is None or rendered.previous_state is None or not uses_cluster_proof(rendered.plan.state):
@@ -73,8 +75,10 @@ def checks_have_passed(service: SimulatedService) -> str:
     next_step = rendered.plan.state.published.step if taken else gate_step
     steps = {known.name for known in gates.rollout_steps(_kind(service, state), state)}
     # Only a move to another policy step waits for checks: a rollback or a gate of this step does not.
-    if step is None or state.phase is not RolloutPhase.ROLLING_OUT or _replaces_lost_stable(service):
+    if step is None or state.phase is not RolloutPhase.ROLLING_OUT:
         return ""
+    if rendered.plan.state.lostStable and ledger.lost_stable == state.stable:
+        return Excuse.STABLE_LOST
     # Under `maxSurge`, a step's first round can start before that step counts as published. The checks must
     # hold that round. Its traffic then follows as that of any step does.
     has_grown = is_lower(rendered.plan.state.partition or {}, state.partition or {})
@@ -110,15 +114,6 @@ def checks_have_passed(service: SimulatedService) -> str:
     return f"{next_step} follows {step.name} without proof of: {missing[0]}" if missing else ""
 
 
-def _replaces_lost_stable(service: SimulatedService) -> bool:
-    """Return whether the pass skips to the last step, and the cluster confirms that stable serves nothing."""
-    state = service.last_rendered.plan.state if service.last_rendered is not None else None
-    if state is None or not state.lostStable:
-        return False
-    serving = service.observation.request_replicas(state.stable)
-    return 0 in serving.values()
-
-
 def _exceeds_step(
     service: SimulatedService, state: State, step: Step, partition: Thresholds | None = None
 ) -> bool:
@@ -140,7 +135,7 @@ def _kind(service: SimulatedService, state: State) -> Kind:
     return service.location.kind.under(state.strategy)
 
 
-def gate_opens_after_soak(service: SimulatedService) -> str:
+def gate_opens_after_soak(service: SimulatedService, _ledger: Ledger) -> str:
     """Check that the next gate does not open before the current step has soaked."""
     plan = service.last_rendered.plan if service.last_rendered is not None else None
     step = gates.current_step(_kind(service, plan.state), plan.state) if plan is not None else None
@@ -170,7 +165,7 @@ def gate_opens_after_soak(service: SimulatedService) -> str:
     return f"{plan.gate.step} is open, but {step.name} has only been soaking since {proven}" if early else ""
 
 
-def gate_stays_within_step(service: SimulatedService) -> str:
+def gate_stays_within_step(service: SimulatedService, _ledger: Ledger) -> str:
     """Check that a gate moves no more replicas than its step allows.
 
     A candidate that supersedes another one may also take over the replicas that were already moved.
@@ -199,7 +194,7 @@ def gate_stays_within_step(service: SimulatedService) -> str:
     return ""
 
 
-def rollback_has_deadline(service: SimulatedService) -> str:
+def rollback_has_deadline(service: SimulatedService, _ledger: Ledger) -> str:
     """Check that an idle pass does not leave traffic on a rolled-back candidate with no deadline running."""
     state = service.last_rendered.state if service.last_rendered is not None else None
     if state is None or service.read_problem or state.phase is not RolloutPhase.ROLLING_BACK:
@@ -208,7 +203,7 @@ def rollback_has_deadline(service: SimulatedService) -> str:
     return f"{state.candidate} still has traffic, and no deadline is set" if has_no_deadline else ""
 
 
-PassCheck = Callable[[SimulatedService], str]
+PassCheck = Callable[[SimulatedService, Ledger], str]
 AFTER_PLANNING: Mapping[PassCheck, Invariant] = {gate_opens_when_proven: PROVEN, checks_have_passed: CHECKED}
 """The checks that run after every pass is planned."""
 AFTER_GATE_PUSH: Mapping[PassCheck, Invariant] = {

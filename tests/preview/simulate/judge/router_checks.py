@@ -18,6 +18,7 @@ from gitops_rollout.preview.simulate.cluster.routers import HeldPolicy
 from gitops_rollout.preview.simulate.controllers.protocol import Pod
 from gitops_rollout.preview.simulate.snapshots import PublishedCommit
 from tests.preview.simulate.judge.commit_checks import CommitChange
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 _ROUTER_ROLES, _WORKER_ROLES = ("router", "frontend", "epp"), ("worker", "prefill", "decode")
@@ -126,7 +127,8 @@ def chosen_workers_are_found(_before: JudgedSnapshot, after: JudgedSnapshot) -> 
     that a fault took down are excused until they have recovered.
     """
     if after.ledger.careless_user and after.kind.component_partitions is not None:
-        return ""  # a revert or a force push removes the candidate's workers before any pass can drain them
+        # A revert or a force push removes the candidate's workers before any pass can drain them.
+        return Excuse.CARELESS_USER
     routers = {
         pod.uid: (policy, revision) for pod, policy, revision in _routers_with_policies(after) if pod.ready
     }

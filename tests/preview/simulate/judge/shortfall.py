@@ -16,15 +16,13 @@ from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.preview.simulate.world import World
 from tests.preview.simulate.judge.catalog import KEEPS_CAPACITY
-from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.judge.excuses import LONGEST_ABSENCE, Excuse
 from tests.preview.simulate.judge.shortfall_clock import is_removing_failure
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 from tests.preview.simulate.judge.step_checks import format_share
 
 _HAND_OVER = 2 * POLL_INTERVAL
 _LONGEST_STALL = timedelta(minutes=60)
-_LONGEST_ABSENCE = timedelta(minutes=1440)
-"""The limit of a wait that only a person or another team can end."""
 
 
 def judge_shortfall(world: World, until: datetime, fleet: Sequence[World] = ()) -> None:
@@ -71,7 +69,7 @@ def judge_standstill(world: World) -> None:
     judge = world.monitor
     spent = judge.shortfall.spent
     judge.shortfall = replace(judge.shortfall, spent={})
-    judge_shortfall(world, world.now + _LONGEST_ABSENCE)
+    judge_shortfall(world, world.now + LONGEST_ABSENCE)
     judge.shortfall = replace(judge.shortfall, spent=spent)  # that time does not pass
 
 
@@ -126,24 +124,24 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
     soaks = timedelta(seconds=sum(step.soak for step in policy.steps))
     holders = _find_holders(world, fleet)
     if world.monitor.ledger.careless_user:
-        yield Excuse.CARELESS_USER, _LONGEST_ABSENCE
+        yield Excuse.CARELESS_USER, LONGEST_ABSENCE
     if not all(map(_is_synced, (snapshot, *holders))):
         yield Excuse.SYNC_BEHIND, _LONGEST_STALL
     if holders:
         yield Excuse.MAKING_ROOM, max(map(_time_to_withdraw, holders))
     elif world.scheduler.pending and (is_blind or not world.may_list_nodes or _has_outsider_come(world)):
-        yield Excuse.ROOM_TAKEN, _LONGEST_ABSENCE
+        yield Excuse.ROOM_TAKEN, LONGEST_ABSENCE
     if is_removing_failure(snapshot):
         yield Excuse.ABORT, _time_to_withdraw(snapshot) + timedelta(seconds=state.timeouts.rollback)
     if _is_header_step(snapshot, state):
-        yield Excuse.HEADER_STEP, _LONGEST_ABSENCE + soaks
+        yield Excuse.HEADER_STEP, LONGEST_ABSENCE + soaks
     is_hurt = snapshot.recovering_templates or snapshot.stray_pods or world.monitor.ledger.candidate_lost_pods
     unready = {pod.uid for pod in snapshot.pods if not pod.ready}
     lacks_only_room = bool(world.scheduler.pending) and unready.isdisjoint(world.scheduler.placed)
     if is_hurt and not lacks_only_room and (is_blind or not _could_candidate_take_over(snapshot, state)):
-        yield Excuse.POD_FAULT, _LONGEST_ABSENCE + soaks
+        yield Excuse.POD_FAULT, LONGEST_ABSENCE + soaks
     if is_blind and world.users.open_gates():
-        yield Excuse.AWAITS_MERGE, _LONGEST_ABSENCE
+        yield Excuse.AWAITS_MERGE, LONGEST_ABSENCE
 
 
 def _is_synced(snapshot: JudgedSnapshot) -> bool:

@@ -25,6 +25,7 @@ from gitops_rollout.preview.simulate.cluster.gateway import NOWHERE, Shares
 from gitops_rollout.preview.simulate.controllers.protocol import DeathCause, Pod
 from gitops_rollout.workloads.values import read_count
 from tests.preview.simulate.judge.deletion import components_stopped_by_deletion
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 _REACTION_TIME = timedelta(minutes=1)
@@ -132,7 +133,7 @@ def aborts_during_outage(before: JudgedSnapshot, after: JudgedSnapshot) -> bool:
 def requests_find_pods(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that every revision with traffic has a pool that selects a ready pod."""
     if aborts_during_outage(before, after):
-        return ""
+        return Excuse.NOTHING_SERVES
     for shares in (after.traffic_split.plain, after.traffic_split.marked):
         lost = _describe_unserved(after, shares)
         if lost:
@@ -163,9 +164,9 @@ def replicas_cover_traffic_share(_before: JudgedSnapshot, after: JudgedSnapshot)
         return ""
     if state.published.step == RESTORING_STEP:
         # stable regains replicas before traffic, and in one object it takes them from the candidate
-        return ""
+        return Excuse.ABORT
     if route_of(state).selects_pods and after.is_recovering(state.stable):
-        return ""  # the Service spreads the requests of lost pods by itself
+        return Excuse.POD_FAULT  # the Service spreads the requests of lost pods by itself
     share = after.traffic_split.plain.get(state.candidate, Fraction(0))
     ready = _routed_replicas(after, state.candidate)
     desired = _assured_routed_replicas(after)
@@ -401,6 +402,8 @@ def step_is_served(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     is_commanded = any(state.promoted or state.immediate for state in (old, new))
     is_observed = old.accepted.parsed_policy.proof is Proof.CLUSTER
     cannot_split = old.published.groups and not old.published.vacated
-    if is_commanded or old.lostStable or (cannot_split and (old.published.groups == 1 or not is_observed)):
-        return ""
+    if is_commanded or (cannot_split and (old.published.groups == 1 or not is_observed)):
+        return Excuse.SKIPPED_STEP
+    if old.lostStable and before.ledger.lost_stable == old.stable:
+        return Excuse.STABLE_LOST
     return f"no pod of {old.candidate} has served in step {left}"

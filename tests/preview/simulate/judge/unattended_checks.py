@@ -18,6 +18,7 @@ from tests.preview.simulate.judge.commit_checks import (
     replaces_dead_stable,
     routed_share,
 )
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.parallel_checks import by_component, replicas_needed
 from tests.preview.simulate.judge.replica_sizes import weigh_stable_replica
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
@@ -36,7 +37,7 @@ def doubt_holds_rollout(change: CommitChange) -> str:
         return ""
     old, new = change.states
     if old.offered in old.stables:
-        return ""  # a rollback is needed most when other things are broken
+        return Excuse.ROLLBACK  # it is needed most when other things are broken
     if old.stable != new.stable:
         return f"{new.stable} becomes stable despite {cause}"
     if new.phase is not RolloutPhase.ROLLING_OUT or new.held:
@@ -106,6 +107,15 @@ def lost_commits_void_approval(change: CommitChange) -> str:
     if modes.get(state.published.step or "") is not GateMode.ONCE:
         return ""
     return f"step {state.published.step} is taken on an approval from before the rewind"
+
+
+def only_faults_lose_stable(change: CommitChange) -> str:
+    """Check the flag by which a rollout skips steps and checks. A stable that reloads is not lost."""
+    if change.states is None:
+        return ""
+    old, new = change.states
+    is_given_up = new.lostStable and not old.lostStable
+    return f"{new.stable} counts as lost" if is_given_up and change.ledger.lost_stable != new.stable else ""
 
 
 def only_people_waive_checks(change: CommitChange) -> str:

@@ -1,11 +1,13 @@
 """Planner bugs that only show on a full cluster, with models that load slowly."""
 
 from gitops_rollout.planner.allocation import return_limits
-from gitops_rollout.planner.phases.observation import checks, health
+from gitops_rollout.planner.phases.observation import checks, health, unhealthy_stable
 from gitops_rollout.planner.phases.source_spec import resizing
 from gitops_rollout.planner.strategies.parallel import next_gate, no_surge
 from gitops_rollout.planner.traffic import rounds
+from gitops_rollout.preview.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.preview.simulate.faults import Faults
+from tests.preview.simulate.support.fleet import Fleet
 from tests.preview.simulate.support.full_cluster import (
     DOWNTIME,
     NO_SURGE,
@@ -63,7 +65,37 @@ def _run_with_fewer_replicas(_policy):
     return simulation.world
 
 
+def reload_stable(_policy=""):
+    """Stable's replicas are evicted, and load again while the first step soaks."""
+    policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted", "gate": "Automatic"}
+    policy |= {"steps": ["50%", "100%"], "soak": "3h"}
+    policy["checks"] = [{"name": "errors", "query": "errors{{pods}}", "max": 1}]
+    fleet = Fleet([build_source("chat", "serving", 2, policy)], GpuPool(2))
+    (member,) = fleet.members
+    world = member.world
+    fleet.run(hours=1, until=lambda: world.snapshot.state.candidate)
+    world.faults = Faults(no_verdicts=1)
+    fleet.run(hours=1, until=lambda: world.snapshot.can_serve(world.snapshot.state.candidate))
+    for pod in world.snapshot.pods:
+        if world.snapshot.revision_of(pod) == world.snapshot.state.stable:
+            world.controller.die(pod.uid)
+            world.scheduler.evict(pod.uid, world.now)
+            world.evictions += 1
+    world.step("pods", "are evicted")
+    member.wake()
+    fleet.run(hours=0.5)
+    return world
+
+
 CAPACITY_MUTATIONS = {
+    "every unready pod of stable counts as lost": Mutation(
+        unhealthy_stable,
+        "_cannot_start",
+        lambda _real: lambda _pod: True,
+        SENTENCES["only-faults-lose-stable"],
+        policy="init",
+        script=reload_stable,
+    ),
     "a lower count reaches stable before its pods": Mutation(
         resizing,
         "lowers_count",
