@@ -187,7 +187,9 @@ def _make_kthena(source: SimulatedSource) -> SimulatedController:
             version=version,
         )
 
-    parallel = policy is not None and is_parallel(policy.strategy)
+    # A derived strategy depends on the spec, so the change itself may begin to use several objects.
+    policies = (source.state(name).desired.policy for name in (BEFORE, AFTER))
+    parallel = any(each is not None and is_parallel(each.strategy) for each in policies)
     return PerObjectController(make_controller) if parallel else make_controller()
 
 

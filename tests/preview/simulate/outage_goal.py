@@ -267,6 +267,11 @@ def _find_policy(member, revision=None):
     return next(found, member.rounds.policy)
 
 
+def _follow_derived_policies(fleet):
+    for member in fleet.members:
+        member.rounds = replace(member.rounds, policy=_find_policy(member))
+
+
 def find_need(member):
     """Add up the need of each started revision. A second try needs nothing, unless a commit asks for it."""
     world = member.world
@@ -383,6 +388,7 @@ def _is_starved(fleet):
     """Return whether whole workloads have for hours only taken turns at a pool that is too small."""
     if fleet.pool.foreign_pods or fleet.now - fleet.loaded_at < _STARVATION:
         return False
+    _follow_derived_policies(fleet)
     unfinished = [member for member in fleet.members if not member.has_ended]
     if not unfinished or not all(lacks_room(member, fleet) for member in unfinished):
         return False
@@ -415,8 +421,7 @@ def run_seed(seed, *, trace=False):
         fleet = draw_fleet(seed)
         spare = fleet.pool.free
         fleet.run(_HOURS, until=partial(_is_over, fleet))
-        for member in fleet.members:
-            member.rounds = replace(member.rounds, policy=_find_policy(member))
+        _follow_derived_policies(fleet)
         for member in fleet.members:
             judge(member, fleet, outcome)
     outcome.totals["CPU seconds"] = time.process_time() - started
