@@ -31,6 +31,7 @@ from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.ready_replicas import ready_units
 from gitops_rollout.planner.state.room import Shortage
+from gitops_rollout.planner.state.time_limits import SCHEDULING_TIME
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies.own_sizes import stable_counts
 from gitops_rollout.planner.strategies.traits import strategy_traits
@@ -103,8 +104,13 @@ def record_unfit_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if state.offered is None or builder.policy.proof is not Proof.CLUSTER:
         is_recorded = state.lostStable or state.hungStable
         return builder.with_state(lostStable=False, hungStable={}) if is_recorded else builder
-    # The observation describes the commit that was read, which an offer does not change.
-    is_current = builder.previous is not None and builder.previous.published == state.published
+    # The observation describes the commit that was read. An offer does not change that, but a scaling does.
+    previous = builder.previous
+    is_current = (
+        previous is not None
+        and previous.published == state.published
+        and stable_counts(inputs.kind, previous) == stable_counts(inputs.kind, state)
+    )
     if is_current and inputs.observation.observed_pods is not None and not inputs.observation.unapplied:
         builder = _record_hung_replicas(inputs, _record_lost_stable(inputs, builder))
     return builder if builder.state == state else settle(inputs, builder)
@@ -134,7 +140,9 @@ def _record_lost_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _cannot_start(pod) or is_overdue or (state.lostStable and pod.restarts > 0)
 
     unready = [pod for pod in _list_unready_pods(inputs, state) if pod.state is not PodState.TERMINATING]
-    has_cause = bool(unready) or _lacks_pods(inputs, state)
+    # After a scale from zero, the controller needs a moment to create pods.
+    is_settled = state.lostStable or inputs.now - parse_timestamp(state.since.changed) >= SCHEDULING_TIME
+    has_cause = bool(unready) or (is_settled and _lacks_pods(inputs, state))
     return builder.with_state(lostStable=has_cause and all(map(is_lost, unready)))
 
 

@@ -10,7 +10,7 @@ from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.planner.state.facts import CapacityWait, Fact, FactType, ObservedPod, PodState
 from gitops_rollout.planner.state.gate import gate_mode
 from gitops_rollout.planner.state.room import Shortage
-from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.planner.strategies.graphs import replicas_of
 from tests.planner.support.graphs import SIZES, graph
 from tests.planner.support.observed import CLUSTER, mid_rollout
@@ -65,6 +65,14 @@ def test_repair_starts_at_full_size_only_if_stable_is_lost(break_stable, pods, d
     state = stage.state
     assert (replicas_of(state, state.candidate) == SIZES) == is_lost
     assert replicas_of(state, state.stable) == (dict.fromkeys(SIZES, 0) if is_lost else SIZES)
+
+
+def test_controller_gets_a_minute_to_create_the_pods_of_a_new_commit(break_stable, monkeypatch):
+    stage = mid_rollout()
+    changed = parse_timestamp(stage.state.since.changed)
+    plan_input = stage.plan_input
+    monkeypatch.setattr(stage, "plan_input", lambda command=None: replace(plan_input(command), now=changed))
+    assert not break_stable(stage).state.lostStable
 
 
 def test_lost_stable_keeps_its_replicas_until_the_last_step_is_approved(break_stable):

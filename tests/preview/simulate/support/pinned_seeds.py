@@ -65,6 +65,7 @@ FOUND_FAULTS = {
     "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
     "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
     "a return for a newer commit freed the room of a larger replica for an older pending pod": 4100013,
+    "a stable that was scaled up from zero counted as lost, so that the steps were skipped": 5000088,
 }
 
 OPEN_FAULTS = {
