@@ -196,7 +196,9 @@ class KthenaController[Position, Desired]:
             "role": pod.component,
             "role-id": role_id,
         }
-        added = {f"{_LABELS}/{label}": value for label, value in position_labels.items()}
+        added: Object = {f"{_LABELS}/{label}": value for label, value in position_labels.items()}
+        # Kthena gives the workers the revision label of their entry pod.
+        added |= {name: value for name, value in self.labels(pod).items() if name == f"{_LABELS}/revision"}
         for index in range(1 + read_count(at(role, "workerReplicas"), 0)):
             template = at(role, "workerTemplate" if index else "entryTemplate")
             labels = mapping(at(template, "metadata", "labels")) if index else self.labels(pod)
