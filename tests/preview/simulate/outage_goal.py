@@ -406,7 +406,9 @@ def _list_stranded(fleet):
 
 
 def _is_over(fleet):
-    is_stranded = fleet.now - fleet.loaded_at > _UNWATCHED and _list_stranded(fleet)
+    # After a long wait for windows, the first pod is also pending until stable's has stopped.
+    is_stopping = any(member.world.scheduler.terminating for member in fleet.members)
+    is_stranded = fleet.now - fleet.loaded_at > _UNWATCHED and not is_stopping and _list_stranded(fleet)
     return fleet.violations or is_stranded or _is_starved(fleet)
 
 
