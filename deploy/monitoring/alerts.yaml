@@ -29,7 +29,7 @@ spec:
         description: >-
           {{ with printf "rollout_rollback_due{pipeline=%q,namespace=%q,workload=%q}" $labels.pipeline $labels.namespace $labels.workload | query }}{{ . | first | label "cause" }}. {{ end }}This
           moves the traffic without Git, or prints the commands for that:
-          `kubectl exec deploy/gitops-rollout -n gitops-rollout -- gitops-rollout abort {{ $labels.kind }}/{{ $labels.workload }} -n {{ $labels.namespace }} --pipeline {{ $labels.pipeline }}`
+          `kubectl exec deploy/gitops-rollout -n gitops-rollout -- gitops-rollout {{ if eq $labels.why "rollback" }}rollback{{ else }}abort{{ end }} {{ $labels.kind }}/{{ $labels.workload }} -n {{ $labels.namespace }} --pipeline {{ $labels.pipeline }}`
     # Both leave out `reason`, so that an error that changes does not restart `for`.
     - alert: RolloutApplyFailing
       expr: max by (pipeline, namespace, workload) (rollout_failure{component="apply"}) == 1

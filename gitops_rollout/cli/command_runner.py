@@ -112,9 +112,11 @@ def _print_results(delivery: Delivery, outcome: CommandOutcome) -> None:
     own = [workload for workload in report.workloads if workload.key in keys]
     if len(own) == 1:
         details = Details(own[0], formatter.view(own[0]), formatter)
-        details.show_summary()
-        details.show_checks()
-        details.show_next()
+        # An emergency stop's commands must not scroll away behind the checks.
+        parts = [details.show_summary, details.show_checks]
+        parts.insert(0 if own[0].due else len(parts), details.show_next)
+        for show in parts:
+            show()
     else:
         rollouts.show_changes(own, formatter)
     others = [

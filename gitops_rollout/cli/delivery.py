@@ -8,7 +8,7 @@ waits for the running service to reply.
 A pass that cannot count stable's ready pods only records an abort. This process then waits for the service's
 next commit, and carries out the abort itself if none comes. Any later pass does so if this process is killed.
 
-If neither route works, an abort becomes an emergency stop.
+If neither route works, an abort or a rollback becomes an emergency stop.
 
 Only the service's own account maintains pull requests. With any other token, a command pushes the output
 branch or writes one comment, and nothing else.
@@ -55,6 +55,7 @@ from gitops_rollout.reconcile.report.command_result import (
     is_deferred,
     served_abort_result,
 )
+from gitops_rollout.reconcile.report.due_rollback import DueRollback
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.urgent import stops_rollouts
 from gitops_rollout.service.pipeline.connections import connect_forge
@@ -136,10 +137,10 @@ class Delivery:
         The service is asked only if there is a forge, the command has a `/rollout` form, and either
         publishing failed or a user's abort was pushed but could not be applied to the cluster.
         """
-        if command.kind is not CommandKind.ABORT or self.together:
+        if command.kind not in (CommandKind.ABORT, CommandKind.ROLLBACK) or self.together:
             return self._publish_or_send(command)
         key = self.target.key
-        self.cache.is_urgent = True
+        self.cache.is_urgent = stops_rollouts({key: command})
         try:
             if has_outage(self.target.selected_pipeline.settings, self.pipeline):
                 self.cache.run(lambda runner: runner.check_output())
@@ -354,17 +355,21 @@ def _stop_without_git(
     due = report.workloads[0].due if report else None
     if report is None or due is None:
         return None
-    name = workload_ref(key)
+    if not due.can_start and not isinstance(error, RemoteUnavailable | CloneDamaged):
+        return None  # other credentials can publish it, as the error says
     is_stopped = due.is_applied and not due.weight
-    if is_stopped:
-        message = f"Stopped {name} in the cluster. The first pass that can push records the abort"
-    elif due.is_applied:
-        message = (
-            f"The abort of {name} has begun in the cluster, but the candidate still has {due.weight}% of the "
-            "traffic. Run this command again when stable has grown, or add --force"
-        )
-    elif due.steps:
-        message = f"{name} is not aborted, because Git is unavailable. Run the commands below, in their order"
-    else:
-        message = f"{name} is not aborted, because Git is unavailable. {due.advice}"
-    return CommandResult(is_stopped, message, key=key), report
+    return CommandResult(is_stopped, _describe_stop(workload_ref(key), due), key=key), report
+
+
+def _describe_stop(name: str, due: DueRollback) -> str:
+    noun = due.command
+    outcome, leaving = ("rolled back", "stable") if noun == "rollback" else ("aborted", "the candidate")
+    if due.is_applied and not due.weight:
+        verb = "Rolled back" if noun == "rollback" else "Stopped"
+        return f"{verb} {name} in the cluster. The first pass that can push records that"
+    if due.is_applied:
+        return f"The {noun} of {name} has begun, but {leaving} still has {due.weight}% of the traffic"
+    if not due.can_start:
+        return f"{name} is not rolled back: {due.cause}, and Git is unavailable"
+    action = "Run the commands below, in their order" if due.steps else due.advice
+    return f"{name} is not {outcome} yet, because Git is unavailable. {action}"

@@ -105,6 +105,7 @@ PHASES: tuple[Phase, ...] = (
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
     rollback.continue_at_deadline,  # move the traffic of an immediate rollback without a merge
+    rollback.continue_without_git,  # move a rollback's traffic for an emergency stop, or record that move
     record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
     replica_ownership.release_derived_count,  # leave the count to an autoscaler that has taken it over
@@ -418,6 +419,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         cleanup_held=gate is not None and cleanup.is_held(inputs, builder, gate),
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
+        watches_cluster=inputs.stop is not None and inputs.stop.is_rollback,
         awaits_count_owner=replica_ownership.is_count_derived(inputs.kind, state),
         takes_proven_gate=builder.takes_proven_gate,
         room=replace(room, awaits_drain=True)

@@ -17,7 +17,8 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
   describes. `gate_push` isolates a refused branch, and `attribution` records the source's authors.
 
 `urgent` is a shorter pass, which publishes aborts and automatic rollbacks without reading the source.
-`watching` replaces a pass while the output branch is unavailable, and `stop_advice` builds its commands.
+`watching` replaces a pass while the output branch is unavailable. `stop_advice` builds its commands, and
+`stop_wording` explains them.
 
 `report` describes the result for users, and `cluster_status` mirrors it to RevisionRollouts. The subpackage
 `objects` handles everything outside the workload folders, and `upstream` the API server's dry run.

@@ -16,7 +16,7 @@ from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.state.emergency_stop import MARK, EmergencyStop
 from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.rollout_file import parse_rollout_file
-from gitops_rollout.reconcile.guards.live_changes import Effect, LiveChange, LiveChanges
+from gitops_rollout.reconcile.guards.live_changes import Effect, LiveChange, LiveChanges, LiveObject
 from gitops_rollout.reconcile.guards.stop_marks import is_recorded
 from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED, StopStep
 from gitops_rollout.reconcile.snapshot import Snapshot
@@ -47,9 +47,10 @@ class StopCommands:
         ]
         return tuple({step.command: step for step in reversed(steps)}.values())[::-1]
 
-    def pause_for_edits(self, found: LiveChanges) -> Iterator[StopStep]:
+    def pause_for_edits(self, workloads: Sequence[LiveObject]) -> Iterator[StopStep]:
         """Yield the commands after which a person can change the workload's pods by hand."""
-        return self._pause(found.having(Effect.MARK)[:1])
+        for step in self._pause(workloads[:1]):
+            yield StopStep("To change its pods by hand, pause its sync", step.command)
 
     @property
     def _pipeline(self) -> Pipeline:
@@ -59,7 +60,7 @@ class StopCommands:
     def _context(self) -> str | None:
         return self._pipeline.cluster.context if self._pipeline.cluster else None
 
-    def _pause(self, changes: Sequence[LiveChange]) -> Iterator[StopStep]:
+    def _pause(self, changes: Sequence[LiveObject]) -> Iterator[StopStep]:
         tools = self.snapshot.sync_tools
         where = " (in `syncCluster`)" if self._pipeline.separate_sync_cluster else ""
         for change in changes:
@@ -70,7 +71,7 @@ class StopCommands:
                 ):
                     yield StopStep(f"Pause the sync of {name_of(change.live, '').kind}{where}", command)
 
-    def find_owner(self, change: LiveChange) -> ObjectName | None:
+    def find_owner(self, change: LiveObject) -> ObjectName | None:
         syncers = self.snapshot.syncers
         folder = change.path.rpartition("/")[0]
         if folder.endswith(OTHERS):
@@ -95,9 +96,9 @@ def warn_of_paused_syncs(
     for syncer in pausing.list_paused(tools, location.key):
         fetched = pausing.read_fetched_commit(tools, syncer)
         if not _has_recorded(location, snapshot.output.head, marks):
-            advice = "Leave it paused until the abort is recorded"
+            advice = "Leave it paused until the stop is recorded"
         elif fetched is not None and not _has_recorded(location, fetched, marks):
-            advice = f"Leave it paused until {sanitize_cluster_text(str(syncer.repository))} has the abort"
+            advice = f"Leave it paused until {sanitize_cluster_text(str(syncer.repository))} has the stop"
         else:
             advice = ""
         yield describe_paused(syncer, snapshot.desired_state.pipeline, advice)

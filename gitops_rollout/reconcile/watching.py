@@ -16,15 +16,13 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.plan import Plan
-from gitops_rollout.planner.state.emergency_stop import EmergencyStop
-from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.reconcile.guards.live_changes import (
     Effect,
     LiveChange,
     LiveChanges,
     Versions,
     find_live_changes,
+    list_live_workloads,
 )
 from gitops_rollout.reconcile.guards.outage import Outage, Watch, Watched
 from gitops_rollout.reconcile.objects.passthrough import object_path
@@ -36,9 +34,11 @@ from gitops_rollout.reconcile.report.due_rollback import DueRollback, StopStep
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.stop_advice import StopCommands, warn_of_paused_syncs
+from gitops_rollout.reconcile.stop_wording import advise, advise_without_pods, describe_cause
 from gitops_rollout.reconcile.urgent import has_rollout, read_output_snapshot
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.record import Revision
 
 ApplyStop = Callable[[Snapshot, Sequence[LiveChange]], Sequence[Problem]]
 _HOLD = Hold(HoldKind.OUTPUT_UNAVAILABLE, "the output branch, which cannot be read or written")
@@ -112,41 +112,40 @@ class WatchPass:
         if watch.marks and not self.reconciler.pipeline.apply:
             report = replace(report, notes=tuple(warn_of_paused_syncs(snapshot, location, watch.marks)))
         due = self._stop(snapshot, watch) if watch.stop else None
+        if watch.unstarted is not None:
+            due = self._refuse_start(snapshot, location.key, watch, watch.unstarted)
         return replace(report, due=due, blocked=(due.problem, *report.blocked)) if due else report
 
     def _stop(self, snapshot: Snapshot, watch: Watch) -> DueRollback | None:
-        """Apply the abort's next move, or describe it. Return None if an earlier abort needs none."""
+        """Apply the next move, or describe it. Return None if a recorded abort or rollback needs none."""
         assert watch.stop is not None and watch.target is not None  # noqa: S101, PT018  # they come together
         stop, state = watch.stop, watch.target.state
-        due = DueRollback(why=stop.why, cause=_describe_cause(stop, state), advice="")
+        due = DueRollback(why=stop.why, cause=describe_cause(stop, state), advice="")
         if (cluster := self.reconciler.cluster_observer) is None:
             return (
                 replace(due, advice="No cluster is configured, so nothing can move") if stop.rejects else None
             )
         found = find_live_changes(watch, _pair_services(snapshot, watch), cluster.live)
-        if not stop.rejects and not found.changes:
+        is_unfinished = found.weight != 0 if stop.is_rollback else state.offered is None and found.weight
+        if not (stop.rejects or found.changes or is_unfinished or self.reconciler.commands):
             return None
-        due = replace(due, weight=found.weight)
-        if self.reconciler.pipeline.apply:
-            return self._apply(snapshot, due, found, state)
+        by_hand = not self.reconciler.pipeline.apply
+        due = replace(due, weight=found.weight, advice=advise(watch, state, found, by_hand=by_hand))
+        if not by_hand:
+            return self._apply(snapshot, due, found)
         commands = StopCommands(snapshot, watch.target.key)
         steps = commands.list_steps(found)
-        advice = [_describe_traffic(found, state, is_pending=bool(found.having(Effect.TRAFFIC)))]
-        if found.having(Effect.GROWTH):
-            advice.append("When stable has grown, run `gitops-rollout abort` for the next commands")
         if not all(map(commands.find_owner, found.having(Effect.TRAFFIC, Effect.GROWTH, Effect.HOLD))):
-            advice.append("First pause the tool that applies the output: none of its objects can be seen")
-        if state.candidate is not None and not state.has_route:
-            pauses = commands.pause_for_edits(found)
-            steps += tuple(
-                StopStep("To change its pods by hand, pause its sync", step.command) for step in pauses
-            )
-        is_applied = not found.changes and not found.obstacle
-        return replace(due, advice=". ".join(advice), steps=steps, is_applied=is_applied)
+            first = "First pause the tool that applies the output: none of its objects can be seen"
+            due = replace(due, advice=f"{first}. {due.advice}")
+        if state.candidate is not None and not state.has_route and found.obstacle:
+            steps += tuple(commands.pause_for_edits(found.workloads))
+        return replace(due, steps=steps, is_applied=not found.changes and not found.obstacle)
 
-    def _apply(self, snapshot: Snapshot, due: DueRollback, found: LiveChanges, state: State) -> DueRollback:
+    def _apply(self, snapshot: Snapshot, due: DueRollback, found: LiveChanges) -> DueRollback:
         if found.changes and self.apply_stop is None:
-            return replace(due, advice="The service's next pass, or `gitops-rollout abort`, stops it")
+            advice = f"The service's next pass, or `gitops-rollout {due.command}`, moves the traffic"
+            return replace(due, advice=advice)
         failure = ""
         try:
             if found.changes and self.apply_stop is not None:
@@ -155,8 +154,20 @@ class WatchPass:
             failure = str(error)
         if failure:
             return replace(due, weight=None, advice=f"The cluster did not take the stop: {failure}")
-        advice = _describe_traffic(found, state, is_pending=False)
-        return replace(due, advice=advice, is_applied=not found.obstacle)
+        return replace(due, is_applied=not found.obstacle)
+
+    def _refuse_start(
+        self, snapshot: Snapshot, key: WorkloadKey, watch: Watch, target: Revision
+    ) -> DueRollback:
+        """Describe a rollback whose pods cannot be started."""
+        state, cluster = watch.published.file.state, self.reconciler.cluster_observer
+        steps: tuple[StopStep, ...] = ()
+        if cluster is not None and not self.reconciler.pipeline.apply and not state.runs_candidate:
+            workloads = list_live_workloads(watch.published, key, cluster.live)
+            steps = tuple(StopCommands(snapshot, key).pause_for_edits(workloads))
+        cause = f"only a commit can start the pods of {target.id}"
+        advice = advise_without_pods(target, state)
+        return DueRollback(why="rollback", cause=cause, advice=advice, steps=steps, can_start=False)
 
 
 def _pair_services(snapshot: Snapshot, watch: Watch) -> Versions:
@@ -172,31 +183,3 @@ def _pair_services(snapshot: Snapshot, watch: Watch) -> Versions:
         if raw := output.repository.read(output.head or "", output.path(path)):
             versions[path] = read_object(raw), read_object(rewritten.get(path, raw))
     return versions
-
-
-def _describe_cause(stop: EmergencyStop, state: State) -> str:
-    reason = stop.reason.rstrip(".")
-    if stop.why == "aborted":
-        return f"{stop.revision} is aborted" + (f" ({reason})" if reason else "")
-    if stop.rejects:
-        return (
-            f"{stop.revision} failed check {reason}" if stop.why == "failed" else f"{stop.revision} {reason}"
-        )
-    if state.offered is None:
-        return f"the abort of {stop.revision} is unfinished"
-    return f"{stop.revision} has lost pods"
-
-
-def _describe_traffic(found: LiveChanges, state: State, *, is_pending: bool) -> str:
-    if found.obstacle:
-        return f"No traffic can move: {found.obstacle}"
-    if state.candidate is None:
-        return "It has no pods yet. Do not merge its gate"
-    if found.weight:
-        has = "will keep" if is_pending else "keeps"
-        text = f"Stable's ready pods cannot carry all traffic, so the candidate {has} {found.weight}%"
-        return text if state.graphs else f"{text}. Stable can grow only by replacing the candidate's pods"
-    text = "Stable can carry all traffic" if is_pending else "Stable has all traffic"
-    if route_of(state).keeps_connections:
-        return f"{text}, but open connections stay on the candidate"
-    return text

@@ -48,9 +48,9 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
         except OUTPUT_ERRORS as error:
             for workload in runner.watch_report.workloads if runner.watch_report else ():
                 if (due := workload.due) is not None:
-                    error.add_note(f"{workload_ref(workload.key)}: {due.problem}")
                     for step in due.steps:
                         error.add_note(step.command)
+                    error.add_note(f"{workload_ref(workload.key)}: {due.problem}")
             raise
 
     with console.spinner("Running a pass"):

@@ -249,11 +249,14 @@ class Details:
         waiting = self.view.status.waiting
         if self.view.pull_request:
             show_field("Review", self.view.pull_request)
+        if (due := self.report.due) is not None:
+            for step in due.steps:
+                show_command(step.purpose, step.command)
+            show_field("Next", f"{due.advice}.")
+            return
         if waiting is not None:
             show_field("Next", self._describe_next(waiting))
-        for step in self.report.due.steps if self.report.due else ():
-            show_command(step.purpose, step.command)
-        for purpose, command in () if self.report.due else dict(self._commands()).items():
+        for purpose, command in dict(self._commands()).items():
             show_command(purpose, command)
 
     def _describe_next(self, waiting: Waiting) -> str:

@@ -40,7 +40,7 @@ def observe_abort(inputs: PlanInput, builder: PlanBuilder, *, adds_workers: bool
     return Evidence(
         setup=_describe_setup(inputs, builder),
         allocation=observe_return(inputs, builder),
-        goal=replace(abort_goal(builder), max_weight=inputs.stop.weight if inputs.stop else 100),
+        goal=replace(abort_goal(builder), max_weight=inputs.stop.candidate_limit if inputs.stop else 100),
         moved_at=parse_timestamp(state.since.last_progress),
         predates_wait=previous is not None and previous.abort.since != state.abort.since,
         stable=_observe_stable(inputs, builder, adds_workers=adds_workers),
@@ -87,7 +87,7 @@ def _observe_stable(inputs: PlanInput, builder: PlanBuilder, *, adds_workers: bo
         needs_replicas=begins and (adds_workers or _needs_replicas(inputs, builder)),
         cannot_regrow=begins and not is_empty and _cannot_regrow(inputs, builder),
         is_published_empty=is_empty,
-        was_down=was_diverted and (inputs.stop is None or inputs.stop.weight == 100),
+        was_down=was_diverted and (inputs.stop is None or inputs.stop.candidate_limit == 100),
         is_unbound=is_stable_unbound(state),
         awaits_binding=is_stable_unbound(state) and manages_routers(state) and state.withdraw is None,
         is_ready=observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES,

@@ -1,7 +1,8 @@
-"""An emergency stop: a return to stable that began while the output branch could not be written.
+"""An emergency stop: a move to the safe revision that was made while the output branch could not be written.
 
-It is kept as an annotation on live objects, its mark, until a pass records it. A mark can only reject a
-revision and lower its traffic. It names its attempt, so one that is left behind has no effect.
+The safe revision is stable, except in a recorded rollback, where it is the candidate. A stop is kept as an
+annotation on live objects, its mark, until a pass records it. A mark can only reject a candidate, and take
+traffic from the revision that leaves. It names its attempt, so one that is left behind has no effect.
 """
 
 from collections.abc import Iterable
@@ -14,9 +15,12 @@ from gitops_rollout.api.text.controls import single_line
 
 MARK = "gitops-rollout.io/emergency-stop"
 _MAX_REASON = 300
-Why = Literal["aborted", "failed", "unhealthy", "traffic"]
-"""A person, a check or its pods have rejected the candidate. With `traffic`, it only loses traffic."""
-_BY_PRECEDENCE: tuple[Why, ...] = ("aborted", "failed", "unhealthy", "traffic")
+Why = Literal["aborted", "failed", "unhealthy", "traffic", "rollback"]
+"""A person, a check or its pods have rejected the candidate. With `traffic`, it only loses traffic.
+
+With `rollback`, the candidate is a former stable revision, and gains traffic.
+"""
+_BY_PRECEDENCE: tuple[Why, ...] = ("aborted", "failed", "unhealthy", "traffic", "rollback")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,13 +33,22 @@ class EmergencyStop:
     why: Why
     reason: str = ""
     weight: int = 100
-    """The percentage of the traffic that it has left to the candidate."""
+    """The percentage of the traffic that it has left to the revision that leaves."""
     is_failing: bool = False
     """As in `Abort`."""
 
     @property
     def rejects(self) -> bool:
-        return self.why != "traffic"
+        return self.why not in ("traffic", "rollback")
+
+    @property
+    def is_rollback(self) -> bool:
+        return self.why == "rollback"
+
+    @property
+    def candidate_limit(self) -> int:
+        """Return the highest percentage of the traffic that the candidate may have."""
+        return 100 if self.is_rollback else self.weight
 
     def is_pending(self, *, seq: Json, attempt: Json, candidate: Json, offered: Json) -> bool:
         """Return whether a rollout file with these fields has yet to record it."""
@@ -86,5 +99,6 @@ def combine_stops(stops: Iterable[EmergencyStop | None]) -> EmergencyStop | None
     found = sorted(filter(None, stops), key=lambda stop: _BY_PRECEDENCE.index(stop.why))
     if not found:
         return None
-    weight = min(stop.weight for stop in found)
+    # A rollback moves traffic the other way, and ends if its own pods fail.
+    weight = min(stop.weight for stop in found if stop.is_rollback == found[0].is_rollback)
     return replace(found[0], weight=weight, is_failing=any(stop.is_failing for stop in found))

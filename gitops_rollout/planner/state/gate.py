@@ -230,6 +230,11 @@ def targets_former_stable(state: State) -> bool:
     return (state.offered or state.candidate) in state.stables
 
 
+def runs_rollback(state: State) -> bool:
+    """Return whether a rollback has published pods, so that the candidate is the safe revision."""
+    return state.phase is RolloutPhase.ROLLING_OUT and targets_former_stable(state)
+
+
 def advances_former_stable(kind: Kind, state: State, gate: Gate) -> bool:
     """Return whether a gate gives replicas or traffic to a former stable revision."""
     names = {step.name for step in rollout_steps(kind, state)} | {DRAINED}

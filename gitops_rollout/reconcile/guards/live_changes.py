@@ -1,9 +1,10 @@
-"""Select the parts of an abort's next commit that may reach the cluster before it is recorded.
+"""Select the parts of an abort's or a rollback's next commit that may reach the cluster without Git.
 
-Traffic may leave the candidate, and stable may grow. No pod stops, and no object is created or deleted.
+In an abort, traffic may leave the candidate, and stable may grow. In a rollback, traffic may leave stable. No
+pod stops, and no object is created or deleted.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -12,14 +13,19 @@ import jsonpatch
 from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Json, Object, at, sequence, with_at
 from gitops_rollout.api.policy.gateway import ROUTE_GROUPS
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.scaled_counts import changed_counts, with_counts
 from gitops_rollout.cluster.observe.read_results import Live
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.planner.state.emergency_stop import MARK, EmergencyStop
+from gitops_rollout.planner.state.facts import Answer, Fact, FactType
+from gitops_rollout.planner.state.inputs import PublishedState
 from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.room import Shortage
 from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.reconcile.guards.outage import Watch, list_files_after
 from gitops_rollout.reconcile.guards.stop_marks import is_pending
+from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 from gitops_rollout.workloads.revisions.workload_objects import is_published_workload
@@ -34,12 +40,26 @@ class Effect(Enum):
     """The object only gets the mark."""
 
 
+class Limit(Enum):
+    """Why the safe revision cannot carry more traffic."""
+
+    LOADING = auto()
+    NO_ROOM = auto()
+    """Its pods are pending, and the leaving revision keeps its GPUs until Git is back."""
+    NEXT_COMMIT = auto()
+    """Only a commit can give it more replicas."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LiveChange:
-    effect: Effect
+class LiveObject:
     path: str
     """The object's file, below the output's root."""
     live: Object
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LiveChange(LiveObject):
+    effect: Effect
     mark: str
     manifest: Object | None
     """Its published manifest with the change and the mark, for an apply; None to set only the mark."""
@@ -51,16 +71,19 @@ class LiveChange:
 class LiveChanges:
     changes: tuple[LiveChange, ...] = ()
     weight: int | None = None
-    """The candidate's percentage of the traffic afterwards; None without a route."""
+    """The leaving revision's percentage of the traffic afterwards; None if unknown, as without a route."""
     obstacle: str = ""
     """Why no traffic can move."""
+    limit: Limit = Limit.LOADING
+    workloads: tuple[LiveObject, ...] = ()
+    """The objects of stable."""
 
     def having(self, *effects: Effect) -> list[LiveChange]:
         return [change for change in self.changes if change.effect in effects]
 
 
 Versions = Mapping[str, tuple[Object, Object]]
-"""By path below the root, an object as it is published and as the abort would publish it."""
+"""By path below the root, an object as it is published and as the next commit would publish it."""
 
 
 def find_live_changes(watch: Watch, services: Versions, read_live: Callable[[Object], Live]) -> LiveChanges:
@@ -68,34 +91,76 @@ def find_live_changes(watch: Watch, services: Versions, read_live: Callable[[Obj
     if watch.stop is None or watch.target is None:
         return LiveChanges()
     state = watch.target.state
-    versions = {**_pair_versions(watch), **services}
-    lives = {path: read_live(known) for path, (known, _) in versions.items()}
-    objects = [
-        _Object(path, *versions[path], live) for path, live in sorted(lives.items()) if isinstance(live, dict)
-    ]
+    objects = _read_objects({**_pair_versions(watch.published, watch.target), **services}, read_live)
     if not objects:
         return LiveChanges(obstacle="its objects cannot be read in the cluster")
     if any(each.is_ahead(watch.published.file.state.seq) for each in objects):
         return LiveChanges(obstacle="the cluster has a newer commit than this cache")
-    names = {graph.name for graph in graphs.graphs_of(state, state.stable)} or {watch.target.key.name}
-    stable = [each for each in objects if each.is_workload and at(each.live, "metadata", "name") in names]
     stop = replace(watch.stop, weight=100)
-    changes = [each.grow(stop) if state.graphs else each.mark(stop) for each in stable]
+    stable = _select_objects(objects, state, state.stable, watch.target.key)
+    if not stop.is_rollback:
+        found = _continue_abort(watch, state, stop, objects, stable)
+    elif _select_objects(objects, state, stop.revision, watch.target.key):
+        found = _continue_rollback(watch, state, stop, objects)
+    else:
+        found = LiveChanges(obstacle="the cluster has not applied the rollback's commit")
+    return replace(found, workloads=tuple(stable))
 
+
+def _continue_abort(
+    watch: Watch, state: State, stop: EmergencyStop, objects: list[_Object], stable: list[_Object]
+) -> LiveChanges:
     live = watch.seen.live_traffic
     weight = live.weights.get(stop.revision, 0) if live else None
     obstacle = _why_traffic_stays(watch, state) or _why_pods_go(watch.kind, state, stable)
-    planned = state.published.weight or 0
-    if not obstacle and weight is not None and planned <= weight:
-        routes = (each.reroute(replace(stop, weight=planned)) for each in objects if not each.is_workload)
-        moves = [change for change in routes if change is not None]
-        changes = [*moves, *changes]
-        weight = planned if moves else weight
+    moves, weight = ([], weight) if obstacle else _reroute(objects, stop, weight, state.published.weight or 0)
+    changes = [*moves, *(each.grow(stop) if state.graphs else each.mark(stop) for each in stable)]
     is_marked = any(mark.rejects and is_pending(mark, watch.published.file.state) for mark in watch.marks)
     due = tuple(change for change in changes if change and not (is_marked and change.effect is Effect.MARK))
     if not (stable or due or is_marked or obstacle):  # nothing would record the stop
         obstacle = "the object of stable cannot be read in the cluster"
-    return LiveChanges(changes=due, weight=weight, obstacle=obstacle)
+    limit = _find_room_limit(watch, state.stable) if state.graphs else Limit.NEXT_COMMIT
+    return LiveChanges(changes=due, weight=weight, obstacle=obstacle, limit=limit)
+
+
+def _continue_rollback(
+    watch: Watch, state: State, stop: EmergencyStop, objects: list[_Object]
+) -> LiveChanges:
+    """Only its traffic moves. Its pods are those that Git has recorded."""
+    if not state.has_route:
+        kept = graphs.replicas_of(state, state.stable) if state.graphs else state.partition or {}
+        obstacle = f"it has no route, so traffic leaves {state.stable} only when its pods stop"
+        return LiveChanges(obstacle=obstacle) if any(kept.values()) else LiveChanges(weight=0)
+    live, ready = watch.seen.live_traffic, watch.seen.request_replicas(stop.revision)
+    if live is None:
+        return LiveChanges(obstacle="its route cannot be read")
+    weight: int | None = live.weights.get(state.stable, 0)
+    if stop.revision in watch.seen.unreachable:
+        return LiveChanges(weight=weight, obstacle="the gateway cannot reach the rollback's pods")
+    is_ready = watch.seen.answer_to(Fact(FactType.ROUTABLE, stop.revision)) is not Answer.NO
+    moves: list[LiveChange] = []
+    if is_ready and ready and all(ready.values()):
+        moves, weight = _reroute(objects, stop, weight, 100 - state.published.traffic_percent)
+    is_waiting = not is_ready or not ready or not state.published.traffic_percent
+    limit = _find_room_limit(watch, stop.revision) if is_waiting else Limit.NEXT_COMMIT
+    return LiveChanges(changes=tuple(moves), weight=weight, limit=limit)
+
+
+def _reroute(
+    objects: Iterable[_Object], stop: EmergencyStop, live: int | None, planned: int
+) -> tuple[list[LiveChange], int | None]:
+    """Return the routes' changes, and the leaving revision's percentage afterwards, which never rises."""
+    if live is None or planned > live:
+        return [], live
+    routes = (each.reroute(replace(stop, weight=planned)) for each in objects if not each.is_workload)
+    moves = [change for change in routes if change is not None]
+    return moves, planned if moves else live
+
+
+def _find_room_limit(watch: Watch, safe: str) -> Limit:
+    wait = watch.seen.capacity_waits.get(safe)
+    is_blocked = wait is not None and not wait.stopping_pods and wait.shortage is not Shortage.NODE_COMING
+    return Limit.NO_ROOM if is_blocked else Limit.LOADING
 
 
 def _why_traffic_stays(watch: Watch, state: State) -> str:
@@ -121,25 +186,54 @@ def _why_pods_go(kind: Kind, state: State, stable: Iterable[_Object]) -> str:
     return "" if is_kept else "the last step replaces all pods of stable"
 
 
-def _pair_versions(watch: Watch) -> Versions:
-    assert watch.target is not None  # noqa: S101  # the caller has checked
-    key = watch.target.key
-    after = list_files_after(watch.published, watch.target)
-    versions = {}
-    for path, raw in watch.published.file.files.items():
-        if path.count("/") == 1 and path.endswith(".yaml") and path in after:
+def list_live_workloads(
+    published: PublishedState, key: WorkloadKey, read_live: Callable[[Object], Live]
+) -> Sequence[LiveObject]:
+    """Return the live objects that have the pods of stable."""
+    state = published.file.state
+    versions = {path: (known, known) for _, path, known in _list_known(published, key)}
+    return _select_objects(_read_objects(versions, read_live), state, state.stable, key)
+
+
+def _read_objects(versions: Versions, read_live: Callable[[Object], Live]) -> list[_Object]:
+    return [
+        _Object(path=path, live=live, known=known, planned=planned)
+        for path, (known, planned) in sorted(versions.items())
+        if isinstance(live := read_live(known), dict)
+    ]
+
+
+def _select_objects(objects: list[_Object], state: State, revision: str, key: WorkloadKey) -> list[_Object]:
+    names = {graph.name for graph in graphs.graphs_of(state, revision)} or {key.name}
+    return [each for each in objects if each.is_workload and each.name in names]
+
+
+def _pair_versions(published: PublishedState, target: RenderedPlan) -> Versions:
+    after = list_files_after(published, target)
+    return {
+        path: (known, read_object(after[file]))
+        for file, path, known in _list_known(published, target.key)
+        if file in after
+    }
+
+
+def _list_known(published: PublishedState, key: WorkloadKey) -> Iterator[tuple[str, str, Object]]:
+    """Yield the workload's objects and routes, with their paths below its folder and below the root."""
+    for file, raw in published.file.files.items():
+        if file.count("/") == 1 and file.endswith(".yaml"):
             known = read_object(raw)
             if is_published_workload(known) or known.get("kind") in (*ROUTE_GROUPS, "Service"):
-                versions[f"{key.namespace}/{key.name}/{path}"] = known, read_object(after[path])
-    return versions
+                yield file, f"{key.namespace}/{key.name}/{file}", known
 
 
-@dataclass(frozen=True, slots=True)
-class _Object:
-    path: str
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Object(LiveObject):
     known: Object
     planned: Object
-    live: Object
+
+    @property
+    def name(self) -> Json:
+        return at(self.live, "metadata", "name")
 
     @property
     def is_workload(self) -> bool:
@@ -154,7 +248,7 @@ class _Object:
         live = _without_defaults(self.live.get("spec"), [planned, self.known.get("spec")])
         if self.known.get("kind") == "Service":  # a selector is replaced as a whole
             live = with_at({"spec": live}, ("spec", "selector"), at(self.live, "spec", "selector"))["spec"]
-        # A sync of the last commit may still come, and give the candidate more traffic.
+        # A sync of the last commit may still come, and send traffic back.
         if live == planned and (planned == self.known.get("spec") or self._has_mark(stop)):
             return None
         operations = jsonpatch.make_patch({"spec": live}, {"spec": planned}).patch

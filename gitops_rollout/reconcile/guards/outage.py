@@ -3,18 +3,23 @@
 A watch plans from the last known commit, as a pass would, but publishes nothing. Of each plan it keeps the
 soak's clock, the candidate's health and any verdict, in an `Outage`. The next watch starts from those, and so
 does the first pass that can push.
+
+Traffic may move only to the safe revision. That is stable, or the candidate of a recorded rollback.
 """
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.planner.phases.commands.rollback import find_target
+from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.emergency_stop import EmergencyStop, combine_stops
 from gitops_rollout.planner.state.facts import Observation
-from gitops_rollout.planner.state.gate import current_step
-from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
+from gitops_rollout.planner.state.gate import current_step, runs_rollback
+from gitops_rollout.planner.state.inputs import Command, CommandKind, PlanInput, PublishedState
 from gitops_rollout.planner.state.metric_window import needed_soak_seconds
 from gitops_rollout.planner.state.model import Health, Since, State
 from gitops_rollout.planner.state.phase import RolloutPhase
@@ -24,6 +29,8 @@ from gitops_rollout.reconcile.guards.decide import decide
 from gitops_rollout.reconcile.guards.surroundings import Surroundings
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.record import Revision
 
 Surround = Callable[[PublishedState], Surroundings]
 """Returns the surroundings that observe the cluster against a state."""
@@ -110,15 +117,22 @@ class Watch:
     watched: Watched
     marks: tuple[EmergencyStop, ...] = ()
     stop: EmergencyStop | None = None
-    """Set if the candidate is rejected, or has to lose traffic."""
+    """Set if the candidate is rejected or has to lose traffic, or if it is a rollback."""
     target: RenderedPlan | None = None
-    """With `stop`, the abort's next commit."""
+    """With `stop`, the next commit of the abort or the rollback."""
+    unstarted: Revision | None = None
+    """The target of a `rollback` command, if only a commit could start its pods."""
+
+    @property
+    def is_rollback(self) -> bool:
+        return self.stop is not None and self.stop.is_rollback
 
 
 def watch(inputs: PlanInput, known: PublishedState, surround: Surround, outage: Outage) -> Watch:
     """Raises Refused if `inputs` has a command that cannot be carried out."""
     if not known.is_untouched:
         known = _settle_merge(inputs, known, surround(known))
+    inputs, unstarted = _translate_rollback(inputs, known)
     inputs, published = outage.resume(inputs, known)
     before = published.file.state
     surroundings = surround(published)
@@ -136,12 +150,28 @@ def watch(inputs: PlanInput, known: PublishedState, surround: Surround, outage: 
     verdict = replace(stop, weight=100) if stop is not None and stop.rejects else None
     watched = Watched(seq=before.seq, at=inputs.now, since=kept.since, health=health, stop=verdict)
     result = Watch(kind=inputs.kind, published=published, seen=seen, watched=watched, marks=first.plan.marks)
-    if stop is None:
-        return result
+    if stop is None or unstarted is not None:
+        return replace(result, unstarted=unstarted)
     # The route may lag behind the last commit. A stop must not give the candidate more than it has.
     live_weight = seen.live_traffic.weights.get(stop.revision, 0) if seen.live_traffic else 100
-    capped = replace(stop, weight=min(stop.weight, live_weight))
-    return replace(result, stop=stop, target=decide(replace(inputs, stop=capped), published, surroundings))
+    capped = stop if stop.is_rollback else replace(stop, weight=min(stop.weight, live_weight))
+    target = decide(replace(inputs, stop=capped), published, surroundings)
+    # Under Manual proof, only the stop has made the plan observe a rollback.
+    return replace(result, stop=stop, target=target, seen=target.plan.seen if stop.is_rollback else seen)
+
+
+def _translate_rollback(inputs: PlanInput, known: PublishedState) -> tuple[PlanInput, Revision | None]:
+    """Replace a `rollback` command by what it can do without Git. Also return a target that has no pods."""
+    command, state = inputs.command, known.file.state
+    if command is None or command.kind is not CommandKind.ROLLBACK:
+        return inputs, None
+    target = find_target(PlanBuilder(state, known.file.approved, known.history), command.revision)
+    if target is None:
+        raise Refused(f"{workload_ref(inputs.key)}: the last known commit has no such revision")
+    if target.id == state.stable:
+        return replace(inputs, command=Command(CommandKind.ABORT, reason=command.reason, by=command.by)), None
+    is_running = runs_rollback(state) and target.id == state.candidate
+    return replace(inputs, command=None), None if is_running else target
 
 
 def _settle_merge(inputs: PlanInput, known: PublishedState, surroundings: Surroundings) -> PublishedState:
@@ -203,4 +233,5 @@ def _find_stop(inputs: PlanInput, before: State, after: State, seen: Observation
         return replace(stop, why="failed", reason=rejected.said)
     if before.phase is RolloutPhase.ROLLING_BACK:
         return None if before.abort.is_routine else stop
-    return stop if _lowers_traffic(before, after) else None
+    rollback = replace(stop, why="rollback", is_failing=False) if runs_rollback(before) else None
+    return stop if _lowers_traffic(before, after) else rollback

@@ -12,6 +12,7 @@ from gitops_rollout.planner.plan import Plan
 from gitops_rollout.planner.state.abort import Cause
 from gitops_rollout.planner.state.facts import ACCEPTED, LIVE, Answer, FactType, Finding, Observation
 from gitops_rollout.planner.state.followed_service import FollowedService, Joining
+from gitops_rollout.planner.state.gate import runs_rollback
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.planner.traffic.selected_revisions import is_overlapping, list_selected
@@ -74,7 +75,8 @@ def track_joining(
         return service
     service = replace(service, joining=joining)
     live = observation.live_traffic
-    if live is not None and joining.revision == state.stable and state.stable in live.weights:
+    safe = state.candidate if runs_rollback(state) else state.stable
+    if live is not None and joining.revision == safe and safe in live.weights:
         # An emergency stop has changed the selector before any commit did.
         selected_at = parse_timestamp(live.changed_at) if live.changed_at else now
         is_established = now - selected_at >= _wait_for(service, state, joining)

@@ -19,9 +19,10 @@ class StopStep:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DueRollback:
-    """A rollback that cannot be recorded. `why` is aborted, failed, unhealthy or traffic.
+    """A rollback that cannot be recorded. `why` is aborted, failed, unhealthy, traffic or rollback.
 
-    `weight` is the percentage of the traffic that the candidate has, or will have after the `steps`.
+    `weight` is the percentage of the traffic that the leaving revision has, or will have after the `steps`.
+    That is the candidate, or with `rollback` stable.
     """
 
     why: str
@@ -30,7 +31,14 @@ class DueRollback:
     weight: int | None = None
     steps: tuple[StopStep, ...] = ()
     is_applied: bool = False
-    """Whether the cluster has the stop, and traffic follows the ready pods of stable."""
+    """Whether the cluster has the stop, and traffic follows the ready pods of the safe revision."""
+    can_start: bool = True
+    """False for a rollback whose pods only a commit could start."""
+
+    @property
+    def command(self) -> str:
+        """Return the subcommand that continues it. `abort` would undo a rollback."""
+        return "rollback" if self.why == "rollback" else "abort"
 
     @property
     def problem(self) -> Problem:

@@ -49,7 +49,10 @@ class RolloutNotification:
         """Return the lines below the headline: the state, the change, the pull request and the commands."""
         row = self.row
         step = f", step {row.position.number} of {len(row.position.steps)}" if row.position else ""
+        commands = list_commands(row)
+        first, last = (commands, []) if row.due_rollback else ([], commands)
         lines = (
+            *first,
             ("Completed", f"{row.stable} is now stable" if self.has_completed else ""),
             ("Health", f"{row.health.replace('-', ' ')} ({row.state}){step}"),
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
@@ -60,7 +63,7 @@ class RolloutNotification:
             ("Room", row.room.message if row.room else ""),
             ("Pull request", row.link),
             ("Next", describe_next_action(row)),
-            *list_commands(row),
+            *last,
         )
         return tuple(f"{label}: {text}" for label, text in lines if text)
 

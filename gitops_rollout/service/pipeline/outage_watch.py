@@ -44,7 +44,7 @@ class OutageWatcher(PipelineParts):
     def watched_status(
         self, error: RolloutError, now: datetime, commands: Commands | None = None
     ) -> Report | None:
-        """Report from the last known commit, if any. An abort in `commands` becomes an emergency stop."""
+        """Report from the last known commit, if any. An abort or rollback becomes an emergency stop."""
         return self._watch(self._prepare_watch(now, commands or {}, may_apply=bool(commands)), error, now)[0]
 
     def find_push_error(self, now: datetime) -> RolloutError | None:

@@ -263,3 +263,27 @@ def test_outdated_cache_changes_nothing(new_canary, tmp_path):
     with canary.without_git():
         ran = canary.stage.typed("abort", "chat", "--force")
     assert (ran.code, "newer commit than this cache" in ran.err, canary.share()) == (1, True, 50)
+
+
+def test_abort_says_that_only_force_helps_a_stable_without_room(new_canary):
+    canary = new_canary("HTTPRoute", applies=True).start()
+    stage, running = canary.stage, canary.uids()
+    with canary.without_git():
+        stage.typed("abort", "chat")
+        canary.kthena.tick()
+        stage.players.remove(canary.kthena)
+        condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+        condition["message"] = "0/1 nodes are available: 1 Insufficient nvidia.com/gpu."
+        for pod in canary.pods():
+            if pod["metadata"]["uid"] not in running:
+                status = {
+                    "status": {"phase": "Pending", "conditions": [condition], "containerStatuses": None}
+                }
+                path = f"{canary.pods_path}/{pod['metadata']['name']}/status"
+                stage.server.ask("PATCH", path, status, MERGE_PATCH)
+        advice = canary.failing_pass().due.advice
+        assert "no room to grow" in advice
+        assert advice.endswith("--force` helps: all traffic then goes to 2 of stable's 4 replicas")
+        ran = stage.typed("abort", "chat")
+        assert (ran.code, "has grown" in ran.out + ran.err, "--force" in ran.out) == (1, False, True)
+        assert (stage.typed("abort", "chat", "--force").code, canary.share()) == (0, 0)

@@ -1,17 +1,20 @@
-"""Git goes down at every moment of a rollout, with a good or a failing candidate, or with an abort."""
+"""Git goes down at every moment of a rollout or a rollback, with a good or failing candidate or an abort."""
 
 from datetime import timedelta
+from itertools import chain, groupby, takewhile
 
 import pytest
 
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.preview.simulate.actors import actions
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
+from gitops_rollout.preview.simulate.source import BEFORE
 from gitops_rollout.reconcile.guards import decide, live_changes, outage
 from tests.drawn import LONG
 from tests.preview.simulate.support.abort_sweep import moments_of_rollout
-from tests.preview.simulate.support.state_explorer import fork
-from tests.preview.simulate.support.sweep import SHAPES, sweep_source
+from tests.preview.simulate.support.state_explorer import fork, state_key
+from tests.preview.simulate.support.sweep import SHAPES, run_with_faults, sweep_source
 
 pytestmark = pytest.mark.slow
 LENGTH = timedelta(minutes=40)
@@ -93,6 +96,68 @@ def test_abort_moves_all_traffic_although_the_last_commit_was_never_fetched(shap
     for moment in sample(shape, proof):
         world, _, back = lose_git(moment, aborts=True, was_fetched=False)
         assert (share(back), world.monitor.violations) == (0, []), moment.tick
+
+
+def moments_of_rollback(shape, proof="Cluster", *, by_revert=False):
+    """Complete a rollout and roll it back. Return a copy of the world after each tick of the rollback."""
+    source = sweep_source(shape, "bare", proof)
+    simulation, _ = run_with_faults(source)
+    world, moments = simulation.world, {}
+    if by_revert:
+        world.source_state = source.state(BEFORE)
+    else:
+        assert simulation.actors._ordered(Command.rollback("", "", now=True))
+    for snapshot in chain([world.step("command", "rollback")], simulation._calm()):
+        if snapshot.state.candidate is not None and (key := state_key(world)) not in moments:
+            moments[key] = fork(world)
+    assert world.monitor.violations == []
+    return list(moments.values())
+
+
+@pytest.mark.parametrize("by_revert", [False, True], ids=["command", "revert"])
+@pytest.mark.parametrize("proof", ["Cluster", "Manual"])
+def test_recorded_rollback_gets_all_traffic_before_git_returns(proof, by_revert):
+    moments = moments_of_rollback("parallel-routed", proof, by_revert=by_revert)
+    for moment in moments if LONG else moments[:1]:
+        world, down, back = lose_git(moment)
+        assert (share(back), back.head, world.monitor.violations) == (1, down.head, []), moment.tick
+        assert world.snapshot.state.stable == down.state.candidate, moment.tick
+
+
+@pytest.mark.parametrize("aborts", [False, True], ids=["continued", "aborted"])
+@pytest.mark.parametrize("shape", SHAPES)
+def test_rollback_without_git_at_every_moment_breaks_no_invariant(shape, aborts):
+    # A graph in place returns only through gates, because a command does not read its CRD.
+    moments = moments_of_rollback(shape, by_revert=shape.startswith("in-place"))
+    for moment in moments if LONG else moments[len(shape) % 4 :: 4]:
+        world, down, back = lose_git(moment, aborts=aborts)
+        assert world.monitor.violations == [], moment.tick
+        if not aborts:
+            assert (share(back) >= share(down), world.snapshot.state.stable) == (True, down.state.candidate)
+
+
+def test_abort_takes_back_the_traffic_that_a_rollback_got_without_git():
+    simulation = Simulation(fork(moments_of_rollback("parallel-routed")[0]))
+    world, simulation.actors.observer.has_cluster = simulation.world, True
+    stable = world.snapshot.state.stable
+    simulation.disruptions.lose_git(timedelta(), LENGTH, LENGTH / 2)
+    shares = [
+        share(each) for each in takewhile(lambda each: each.description != "Git is back", simulation._calm())
+    ]
+    list(simulation._calm())
+    assert [each for each, _ in groupby(shares)] == [0, 1, 0]
+    assert (world.snapshot.state.stable, world.monitor.violations) == (stable, [])
+
+
+def test_invariant_catches_a_pass_that_forgets_the_rollbacks_traffic(monkeypatch):
+    simulation = Simulation(fork(moments_of_rollback("parallel-routed")[0]))
+    simulation.actors.observer.has_cluster = True
+    simulation.disruptions.lose_git(timedelta(), LENGTH)
+    for snapshot in simulation._calm():
+        if snapshot.description == "Git is back":
+            monkeypatch.setattr(decide, "find_marks", lambda *_: ())
+            monkeypatch.setattr(actions, "is_recorded", lambda *_: True)
+    assert "emergency-stop-holds" in {found.invariant.id for found in simulation.world.monitor.violations}
 
 
 def test_invariant_catches_a_pass_that_forgets_the_stop(monkeypatch):

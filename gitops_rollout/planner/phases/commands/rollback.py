@@ -10,6 +10,7 @@ The planner calls these functions in order:
    leaves the gate open. `--now` forbids that.
 4. In later passes, its traffic follows on proof from the cluster, on a merge, or through
    `continue_at_deadline`. The pods that it replaces stop only on proof or after a merge.
+5. While Git is unavailable, `continue_without_git` plans that traffic, and records it afterwards.
 
 The hold is stored in `State.held`, and the command vetoes the revisions that it leaves. `started_rollback`
 decides when the source's revision may follow.
@@ -31,7 +32,7 @@ from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies import graphs, own_sizes
 from gitops_rollout.planner.strategies.graphs import replicas_of
 from gitops_rollout.planner.strategies.registry import strategy_of
-from gitops_rollout.planner.transitions import required_facts
+from gitops_rollout.planner.transitions import Transition, classify_gate, required_facts
 from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.revisions.record import Revision
 
@@ -250,7 +251,7 @@ def _mark_immediate(builder: PlanBuilder) -> PlanBuilder:
 
 def continue_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Take the next gate of an immediate rollback once it has waited long enough for proof."""
-    if not builder.approvals.is_immediate:
+    if not builder.approvals.is_immediate or inputs.stop is not None:
         return builder
     # The deadline applies to the published state, not to one that this plan or a user has just changed.
     if builder.state != inputs.published.file.state or not inputs.published.is_untouched:
@@ -276,6 +277,36 @@ def _may_take_without_proof(inputs: PublishedPlanInput, builder: PlanBuilder, ga
         return False
     return (
         decide_unattended(inputs, builder, gate).allows(Authority.ROLLBACK_DEADLINE)
+        and timing.gate_timing(inputs, builder, gate).may_open
+        and not strategy_of(inputs.kind).withheld(inputs.observation, builder.state, gate)
+    )
+
+
+def continue_without_git(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Take the traffic gate of an approved step for an emergency stop, whatever the policy's proof."""
+    stop, state = inputs.stop, builder.state
+    if stop is None or not stop.is_rollback or not gates.runs_rollback(state):
+        return builder
+    gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
+    if gate is None or classify_gate(state, gate) is not Transition.REQUESTS:
+        return builder
+    if not (builder.approvals.is_immediate or gate.base_step in builder.approvals.steps):
+        return builder
+    if 100 - stop.weight > state.published.traffic_percent:
+        # The route has moved, and so proves no gate. Any other commit would send the traffic back.
+        may_take = all(inputs.observation.request_replicas(gate.revision).values())
+    else:
+        is_current = state.published == inputs.published.file.state.published
+        may_take = is_current and _is_proven(inputs, builder, gate)
+    if not may_take:
+        return builder
+    builder = settle(inputs, take_gate(inputs, builder, gate, gate.approval("")))
+    return builder.note("PROVEN", f"{gate.step} was proven by the cluster while Git was unavailable")
+
+
+def _is_proven(inputs: PublishedPlanInput, builder: PlanBuilder, gate: gates.Gate) -> bool:
+    return (
+        not inputs.observation.missing(required_facts(builder.state, gate))
         and timing.gate_timing(inputs, builder, gate).may_open
         and not strategy_of(inputs.kind).withheld(inputs.observation, builder.state, gate)
     )

@@ -156,6 +156,8 @@ def _take_gate_if_ready(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
     """Take the due gate if it needs no approval and has nothing left to wait for."""
     if gate is None or is_gate_suppressed(inputs, builder, gate):
         return builder
+    if inputs.stop is not None and inputs.stop.is_rollback:
+        return builder  # only its traffic moves, in `continue_without_git`
     if _waived_stable_fact(inputs, builder, gate) is not None:
         builder = unhealthy_stable.warn_of_unhealthy_stable(inputs, builder)
     # After the drain deadline, the candidate is removed from the router policy even without proof.

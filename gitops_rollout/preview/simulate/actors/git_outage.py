@@ -91,7 +91,8 @@ class GitOutage:
                 agent.paused_for = stop
         world.monitor.on_emergency_stop(world, watch, stop, applied)
         if found.having(Effect.TRAFFIC):
-            return f"lowers the traffic of {stop.revision} to {stop.weight}% without Git"
+            leaving = target.state.stable if stop.is_rollback else stop.revision
+            return f"lowers the traffic of {leaving} to {stop.weight}% without Git"
         return "grows stable without Git" if found.having(Effect.GROWTH) else "marks the rollout as aborted"
 
     def _apply(self, change: LiveChange) -> tuple[Manifest, Manifest]:

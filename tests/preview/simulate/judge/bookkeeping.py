@@ -177,6 +177,7 @@ def describe_pass(world, service, command, outside, observed) -> PassContext:
         is_behind_cluster=is_behind,
         source_text=spec.text if spec is not None else None,
         has_command=command is not None or bool(state and state._has_recorded_abort),
+        orders_rollback=command is not None and command.immediate,
         is_suspended=is_readable and world.source.edits.suspend,
         is_only_candidate_up=observed.is_only_candidate_up,
         unscaled_specs=tuple(filter(None, specs)),

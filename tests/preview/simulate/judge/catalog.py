@@ -45,7 +45,7 @@ PARALLEL_INVARIANTS = (
         "the candidate's graph grows only by an approved step or when the source scales up",
         parallel_checks.candidate_grows_by_merge,
         applies_to=is_parallel,
-        excuses=(Excuse.OUTDATED_STATE, Excuse.CARELESS_USER),
+        excuses=(Excuse.OUTDATED_STATE, Excuse.CARELESS_USER, Excuse.ROLLBACK),
     ),
     Invariant(
         "prefill-is-removed-last",
@@ -225,7 +225,7 @@ IN_PLACE_INVARIANTS = (
 INVARIANTS = (
     Invariant(
         "emergency-stop-holds",
-        "a candidate that was stopped without Git regains no traffic and does not become stable",
+        "a revision that was stopped without Git regains no traffic and does not become stable",
         step_check=unattended_checks.emergency_stop_holds,
         needs_careful_users=True,
         excuses=(Excuse.STABLE_DOWN,),

@@ -298,7 +298,9 @@ def share_rises_by_merge(change: CommitChange) -> str:
     # The candidate was promoted, so the shares before and after are not comparable.
     if old.stable != new.stable or _applies_restored_merge(change, old, new):
         return ""
-    if change.before.has_merged_gate and _is_step_merged(change, old, new) and _evens_out_round(change):
+    if _is_step_merged(change, old, new) and (
+        _records_rollback(change, new) or (change.before.has_merged_gate and _evens_out_round(change))
+    ):
         return ""
     before, after = old.published, new.published
     rises = (after.weight or 0) > (before.weight or 0) or bool(after.header) > bool(before.header)
@@ -318,6 +320,14 @@ def share_rises_by_merge(change: CommitChange) -> str:
     route_rises = routed_share(change.after, old.candidate) > routed_share(change.before, old.candidate)
     edited = change.ledger.careless_user  # a user who edits or rewinds the route may have moved traffic
     return f"the candidate's weight rises to {after.weight}" if rises or (route_rises and not edited) else ""
+
+
+def _records_rollback(change: CommitChange, state: State) -> bool:
+    """Return whether the commit only records the traffic that a rollback has got while Git was down."""
+    stop = change.ledger.emergency_stop
+    if stop is None or not stop.is_rollback or stop.attempt != state.attempt:
+        return False
+    return state.published.traffic_percent <= 100 - stop.weight
 
 
 def replaces_dead_stable(change: CommitChange) -> bool:

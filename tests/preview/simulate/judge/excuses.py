@@ -75,6 +75,7 @@ def excuses_of_commit(change: CommitChange) -> set[Excuse]:
         Excuse.SCALED_TO_ZERO: change.ledger.scaled_to_zero,
         Excuse.FAILING_CANDIDATE: change.ledger.candidate_fails,
         Excuse.NO_ROOM: change.ledger.stable_lacks_room,
+        Excuse.ROLLBACK: change.context.orders_rollback,
         Excuse.REWOUND: change.ledger.rewound,
         Excuse.EDITED: change.ledger.careless_user and not change.before.intact,
         Excuse.OUTDATED_STATE: change.states is None,

@@ -72,7 +72,7 @@ class Ledger:
     served_steps: frozenset[tuple[int, str | None]] = frozenset()
     """The attempts and steps in which the candidate has had a ready replica of every component."""
     emergency_stop: EmergencyStop | None = None
-    """The last one that rejected a candidate, with the traffic that it left."""
+    """The last one that rejected a candidate or continued a rollback, with the traffic that it left."""
 
     def with_scaling(self, before: Thresholds, after: Thresholds) -> Ledger:
         """Record a change of the replica counts."""
@@ -93,6 +93,8 @@ class PassContext:
     source_text: Object | None = None
     """The revision in the source, if the pass could read it."""
     has_command: bool = False
+    orders_rollback: bool = False
+    """Whether a user's command asks for a former stable revision at once, which stands in for a merge."""
     is_suspended: bool = False
     is_only_candidate_up: bool = False
     """Whether the candidate could serve and stable could not, when the pass's observation was made."""

@@ -135,7 +135,7 @@ class Judge(Monitor):
 
     def on_emergency_stop(self, world, watch, stop, applied):
         self._record_excuses(world, watch.target, watch.seen)
-        if stop.rejects:
+        if stop.rejects or stop.is_rollback:
             self.ledger = replace(self.ledger, emergency_stop=stop)
         controller = world.controller
         for before, after in applied:

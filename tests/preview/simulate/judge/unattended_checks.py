@@ -8,6 +8,7 @@ from fractions import Fraction
 
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.graphs import replicas_of
@@ -240,10 +241,25 @@ def emergency_stop_holds(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     stop, state = after.ledger.emergency_stop, after.state
     if stop is None or state is None or state.attempt != stop.attempt:
         return ""
+    if stop.is_rollback:
+        return _describe_undone_rollback(before, after, state, stop)
     if state.stable == stop.revision:
         return f"{stop.revision} has become stable"
     old, new = (each.traffic_split.plain.get(stop.revision, 0) for each in (before, after))
     is_rerouted = before.programmed_route is not after.programmed_route
     if is_rerouted and new > old and 100 * new > stop.weight:
         return f"{stop.revision} has {float(new):.0%} of the traffic again"
+    return ""
+
+
+def _describe_undone_rollback(
+    before: JudgedSnapshot, after: JudgedSnapshot, state: State, stop: EmergencyStop
+) -> str:
+    """Traffic may return to the revision that a rollback has left only if the rollback's own pods fail."""
+    if state.offered != stop.revision or after.is_recovering(stop.revision):
+        return ""
+    old, new = (each.traffic_split.plain.get(state.stable, 0) for each in (before, after))
+    is_rerouted = before.programmed_route is not after.programmed_route
+    if is_rerouted and new > old and 100 * new > stop.weight:
+        return f"{state.stable} has {float(new):.0%} of the traffic again"
     return ""
