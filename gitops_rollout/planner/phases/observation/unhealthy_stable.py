@@ -104,13 +104,8 @@ def record_unfit_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if state.offered is None or builder.policy.proof is not Proof.CLUSTER:
         is_recorded = state.lostStable or state.hungStable
         return builder.with_state(lostStable=False, hungStable={}) if is_recorded else builder
-    # The observation describes the commit that was read. An offer does not change that, but a scaling does.
-    previous = builder.previous
-    is_current = (
-        previous is not None
-        and previous.published == state.published
-        and stable_counts(inputs.kind, previous) == stable_counts(inputs.kind, state)
-    )
+    # The observation describes the commit that was read, which an offer does not change.
+    is_current = builder.previous is not None and builder.previous.published == state.published
     if is_current and inputs.observation.observed_pods is not None and not inputs.observation.unapplied:
         builder = _record_hung_replicas(inputs, _record_lost_stable(inputs, builder))
     return builder if builder.state == state else settle(inputs, builder)
@@ -151,6 +146,8 @@ def _lacks_pods(inputs: PlanInput, state: State) -> bool:
     observation = inputs.observation
     present = {pod.component for pod in observation.observed_pods or () if state.stable in pod.revisions}
     desired = observation.desired_replicas.get(state.stable, {})
+    if desired and not any(desired.values()):
+        return False  # the live object asks for none, whatever this plan publishes
     needed = {name for name in observation.request_replicas(state.stable) if desired.get(name)}
     return not present or not needed <= present
 
