@@ -87,7 +87,10 @@ def mistakes_keep_the_policy(change: CommitChange) -> str:
     state = change.after.state
     if written is None or state is None or state.offered is None:
         return ""
-    is_kept = state.accepted.parsed_policy.steps == written.steps
+    steps, derived, old = state.accepted.parsed_policy.steps, state.accepted.derived, change.before.state
+    # Derived steps are those of the offer, for which the source may have had another count.
+    stay_derived = derived and "steps" in derived.fields and old and old.accepted.parsed_policy.steps == steps
+    is_kept = steps == written.steps or stay_derived
     return "" if is_kept else f"{change.context.mistake} replaces the policy's steps"
 
 
