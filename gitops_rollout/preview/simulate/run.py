@@ -187,9 +187,9 @@ def _make_kthena(source: SimulatedSource) -> SimulatedController:
             version=version,
         )
 
-    # A derived strategy depends on the spec, so the change itself may begin to use several objects.
-    policies = (source.state(name).desired.policy for name in (BEFORE, AFTER))
-    parallel = any(each is not None and is_parallel(each.strategy) for each in policies)
+    # A derived strategy depends on the count and on the cluster, so any offer may use several objects.
+    is_derived = source.state(AFTER).desired.derivation is not None
+    parallel = is_derived or (policy is not None and is_parallel(policy.strategy))
     return PerObjectController(make_controller) if parallel else make_controller()
 
 
