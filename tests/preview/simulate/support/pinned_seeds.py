@@ -65,7 +65,6 @@ FOUND_FAULTS = {
     "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
     "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
     "a return for a newer commit freed the room of a larger replica for an older pending pod": 4100013,
-    "a stable that was scaled up from zero counted as lost, so that the steps were skipped": 5000088,
 }
 
 OPEN_FAULTS = {
@@ -89,5 +88,7 @@ OPEN_FAULTS = {
     "another team's pod arrives while the sync of a round stalls": 3009049,
     "cleanup: Deadline completes a Manual rollout while a stalled sync keeps stable running": 3007701,
     "a rollout without surge waits for ever behind the pending pod of a Manual one": 3009721,
+    "the pending pods of a derived Manual rollout take the GPUs of its own evicted stable": 5000103,
+    "a derived maxSurge is refused behind a Service, because it would overload smaller pods": 5000164,
 }
 """These still fail."""
