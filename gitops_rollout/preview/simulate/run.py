@@ -187,7 +187,9 @@ def _make_kthena(source: SimulatedSource) -> SimulatedController:
             version=version,
         )
 
-    parallel = policy is not None and is_parallel(policy.strategy)
+    # A derived strategy depends on the count and on the cluster, so any offer may use several objects.
+    is_derived = source.state(AFTER).desired.derivation is not None
+    parallel = is_derived or (policy is not None and is_parallel(policy.strategy))
     return PerObjectController(make_controller) if parallel else make_controller()
 
 

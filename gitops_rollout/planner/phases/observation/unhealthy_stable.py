@@ -31,6 +31,7 @@ from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.ready_replicas import ready_units
 from gitops_rollout.planner.state.room import Shortage
+from gitops_rollout.planner.state.time_limits import SCHEDULING_TIME
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies.own_sizes import stable_counts
 from gitops_rollout.planner.strategies.traits import strategy_traits
@@ -134,7 +135,9 @@ def _record_lost_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _cannot_start(pod) or is_overdue or (state.lostStable and pod.restarts > 0)
 
     unready = [pod for pod in _list_unready_pods(inputs, state) if pod.state is not PodState.TERMINATING]
-    has_cause = bool(unready) or _lacks_pods(inputs, state)
+    # After a scale from zero, the controller needs a moment to create pods.
+    is_settled = state.lostStable or inputs.now - parse_timestamp(state.since.changed) >= SCHEDULING_TIME
+    has_cause = bool(unready) or (is_settled and _lacks_pods(inputs, state))
     return builder.with_state(lostStable=has_cause and all(map(is_lost, unready)))
 
 
@@ -143,6 +146,8 @@ def _lacks_pods(inputs: PlanInput, state: State) -> bool:
     observation = inputs.observation
     present = {pod.component for pod in observation.observed_pods or () if state.stable in pod.revisions}
     desired = observation.desired_replicas.get(state.stable, {})
+    if desired and not any(desired.values()):
+        return False  # the live object asks for none, whatever this plan publishes
     needed = {name for name in observation.request_replicas(state.stable) if desired.get(name)}
     return not present or not needed <= present
 

@@ -8,6 +8,7 @@ from fractions import Fraction
 
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.graphs import replicas_of
@@ -18,6 +19,7 @@ from tests.preview.simulate.judge.commit_checks import (
     replaces_dead_stable,
     routed_share,
 )
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.parallel_checks import by_component, replicas_needed
 from tests.preview.simulate.judge.replica_sizes import weigh_stable_replica
 from tests.preview.simulate.judge.snapshot import JudgedSnapshot
@@ -36,7 +38,7 @@ def doubt_holds_rollout(change: CommitChange) -> str:
         return ""
     old, new = change.states
     if old.offered in old.stables:
-        return ""  # a rollback is needed most when other things are broken
+        return Excuse.ROLLBACK  # it is needed most when other things are broken
     if old.stable != new.stable:
         return f"{new.stable} becomes stable despite {cause}"
     if new.phase is not RolloutPhase.ROLLING_OUT or new.held:
@@ -85,7 +87,10 @@ def mistakes_keep_the_policy(change: CommitChange) -> str:
     state = change.after.state
     if written is None or state is None or state.offered is None:
         return ""
-    is_kept = state.accepted.parsed_policy.steps == written.steps
+    steps, derived, old = state.accepted.parsed_policy.steps, state.accepted.derived, change.before.state
+    # Derived steps are those of the offer, for which the source may have had another count.
+    stay_derived = derived and "steps" in derived.fields and old and old.accepted.parsed_policy.steps == steps
+    is_kept = steps == written.steps or stay_derived
     return "" if is_kept else f"{change.context.mistake} replaces the policy's steps"
 
 
@@ -106,6 +111,15 @@ def lost_commits_void_approval(change: CommitChange) -> str:
     if modes.get(state.published.step or "") is not GateMode.ONCE:
         return ""
     return f"step {state.published.step} is taken on an approval from before the rewind"
+
+
+def only_faults_lose_stable(change: CommitChange) -> str:
+    """Check the flag by which a rollout skips steps and checks. A stable that reloads is not lost."""
+    if change.states is None:
+        return ""
+    old, new = change.states
+    is_given_up = new.lostStable and not old.lostStable
+    return f"{new.stable} counts as lost" if is_given_up and change.ledger.lost_stable != new.stable else ""
 
 
 def only_people_waive_checks(change: CommitChange) -> str:
@@ -230,10 +244,25 @@ def emergency_stop_holds(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     stop, state = after.ledger.emergency_stop, after.state
     if stop is None or state is None or state.attempt != stop.attempt:
         return ""
+    if stop.is_rollback:
+        return _describe_undone_rollback(before, after, state, stop)
     if state.stable == stop.revision:
         return f"{stop.revision} has become stable"
     old, new = (each.traffic_split.plain.get(stop.revision, 0) for each in (before, after))
     is_rerouted = before.programmed_route is not after.programmed_route
     if is_rerouted and new > old and 100 * new > stop.weight:
         return f"{stop.revision} has {float(new):.0%} of the traffic again"
+    return ""
+
+
+def _describe_undone_rollback(
+    before: JudgedSnapshot, after: JudgedSnapshot, state: State, stop: EmergencyStop
+) -> str:
+    """Traffic may return to the revision that a rollback has left only if the rollback's own pods fail."""
+    if state.offered != stop.revision or after.is_recovering(stop.revision):
+        return ""
+    old, new = (each.traffic_split.plain.get(state.stable, 0) for each in (before, after))
+    is_rerouted = before.programmed_route is not after.programmed_route
+    if is_rerouted and new > old and 100 * new > stop.weight:
+        return f"{state.stable} has {float(new):.0%} of the traffic again"
     return ""
