@@ -17,6 +17,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.planner.strategies.parallel.downtime import find_workers, undividable_workers
 from gitops_rollout.planner.strategies.parallel.sizing import cluster_scaled_components
+from gitops_rollout.planner.traffic.service_share import why_sizes_cannot_share
 from gitops_rollout.source.derivation.canary import Canary
 from gitops_rollout.source.derivation.steps import ProposedStep, Size, can_limit, surge_size
 from gitops_rollout.source.derivation.subject import Subject
@@ -27,6 +28,7 @@ from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.passthrough.deployment_names import find_targeting
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.replica_size import keeps_own_counts
 
 _UNKNOWN = "no node or quota that may be read shows the free GPUs"
 _RECREATE = Strategy.RECREATE
@@ -239,8 +241,20 @@ def _list_limited(subject: Subject, canary: Canary, least: int = 0) -> Iterator[
         limits.append(Capacity(max_surge=Amount(0), max_unavailable=Amount(int(dispensable))))
     for capacity in limits:
         limited = _with_capacity(subject, canary, capacity)
-        if can_limit(kind, spec, limited.steps, capacity, canary.selected):
+        if can_limit(kind, spec, limited.steps, capacity, canary.selected) and not _overloads(
+            subject, limited
+        ):
             yield limited
+
+
+def _overloads(subject: Subject, canary: Canary) -> bool:
+    """Return whether the planner would refuse these rounds, because a Service shares out by pods."""
+    kind, old, new = subject.parallel_kind, subject.live_spec, subject.running_spec
+    if not canary.selected or old is None or not keeps_own_counts(kind, old, new):
+        return False
+    derivation = Derivation(canary.to_fields(subject))
+    policy = subject.source.policy_with(subject.key, derivation, subject.default_policy).policy
+    return bool(why_sizes_cannot_share(policy, kind.counts(old.controls), kind.counts(new.controls)))
 
 
 def _fit_step(step: ProposedStep, counts: Thresholds, surge: int) -> ProposedStep:

@@ -141,11 +141,15 @@ class Subject:
         return frozenset(self.kind.planned_components(self.spec.text, self.spec.controls))
 
     @cached_property
+    def live_spec(self) -> Spec | None:
+        live = self.cluster.workloads.get(self.key)
+        return self.parallel_kind.observed.read(live) if live is not None else None
+
+    @cached_property
     def running_counts(self) -> Thresholds:
         """The replicas of each component in the cluster, or else in the spec."""
-        kind, live = self.parallel_kind, self.cluster.workloads.get(self.key)
-        running = kind.observed.read(live) if live is not None else None
-        return {**kind.counts(self.spec.controls), **(kind.counts(running.controls) if running else {})}
+        kind, live = self.parallel_kind, self.live_spec
+        return {**kind.counts(self.spec.controls), **(kind.counts(live.controls) if live else {})}
 
     @cached_property
     def running_spec(self) -> Spec:

@@ -65,6 +65,7 @@ FOUND_FAULTS = {
     "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
     "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
     "a return for a newer commit freed the room of a larger replica for an older pending pod": 4100013,
+    "a derived maxSurge was refused behind a Service, because it would overload smaller pods": 5000164,
 }
 
 OPEN_FAULTS = {
@@ -89,6 +90,5 @@ OPEN_FAULTS = {
     "cleanup: Deadline completes a Manual rollout while a stalled sync keeps stable running": 3007701,
     "a rollout without surge waits for ever behind the pending pod of a Manual one": 3009721,
     "the pending pods of a derived Manual rollout take the GPUs of its own evicted stable": 5000103,
-    "a derived maxSurge is refused behind a Service, because it would overload smaller pods": 5000164,
 }
 """These still fail."""
