@@ -1,9 +1,9 @@
 """Deliver a user's command (abort, rollback, promote...) to a rollout.
 
 There are two routes. Normally this process runs a pass that includes the command and pushes the result to the
-output branch. For an abort, that is an urgent pass, which leaves all other workloads alone. If the user may
-not push there, the command is posted as a `/rollout` comment on the workload's pull request, and this process
-waits for the running service to reply.
+output branch. For an abort or a rollback, that is an urgent pass, which leaves all other workloads alone. If
+the user may not push there, the command is posted as a `/rollout` comment on the workload's pull request, and
+this process waits for the running service to reply.
 
 A pass that cannot count stable's ready pods only records an abort. This process then waits for the service's
 next commit, and carries out the abort itself if none comes. Any later pass does so if this process is killed.
@@ -156,7 +156,8 @@ class Delivery:
     def _publish_or_send(self, command: Command) -> CommandOutcome:
         can_send = self.pipeline.forge is not None and command.kind not in _WITHOUT_COMMENT
         self.cache.is_urgent = stops_rollouts({self.target.key: command})
-        first = replace(command, _may_wait=self.cache.is_urgent and self.pipeline.observes)
+        is_abort = self.cache.is_urgent and command.kind is not CommandKind.ROLLBACK
+        first = replace(command, _may_wait=is_abort and self.pipeline.observes)
         try:
             outcome = self.cache.run(lambda runner: self.publish(runner, first))
             outcome = self._finish_recorded_aborts(outcome, command)
@@ -259,10 +260,14 @@ class Delivery:
         return report
 
     def _run_urgent_pass(self, runner: PipelineRunner, commands: Commands) -> Report | None:
-        if runner.pipeline.forge is None or self.is_service:
+        if runner.pipeline.forge is None:
             report = runner.run_urgent_pass(datetime.now(UTC), commands)
-            return report and runner.update_pull_requests_of(report, datetime.now(UTC))
-        report = _as_user(runner).run_urgent_pass(datetime.now(UTC), commands)
+            return report and runner.update_gates_of(report, (), datetime.now(UTC))
+        # Only the forge can tell whether the gates are ours to change, and the stop does not wait for it.
+        output = BranchOnly(runner.output, runner.pipeline.output.branch)
+        report = replace(runner, output=output).run_urgent_pass(datetime.now(UTC), commands)
+        if report is not None and self.is_service:
+            return runner.update_gates_of(report, output.withheld, datetime.now(UTC))
         return report and _without_gates(report)
 
     def outcome_from_report(
@@ -321,6 +326,14 @@ def run_user_pass(runner: PipelineRunner, commands: Commands) -> Report:
     if runner.pipeline.forge is None:
         return runner.reconcile_and_apply(datetime.now(UTC), commands)
     return _without_gates(_as_user(runner).reconcile_and_apply(datetime.now(UTC), commands))
+
+
+def stop_as_user(runner: PipelineRunner) -> Report | None:
+    """Publish the stops that are due, like `run_user_pass`."""
+    if runner.pipeline.forge is None:
+        return runner.stop_failing_rollouts(datetime.now(UTC))
+    report = _as_user(runner).stop_failing_rollouts(datetime.now(UTC))
+    return report and _without_gates(report)
 
 
 def _read_state(runner: PipelineRunner, key: WorkloadKey) -> State | None:

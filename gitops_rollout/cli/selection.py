@@ -108,17 +108,24 @@ def for_each_pipeline(command: Callable[..., None]) -> Callable[..., None]:
 
     @functools.wraps(command)
     def run(selections: Sequence[SelectedPipeline], **arguments: object) -> None:
-        def run_in(selected: SelectedPipeline) -> None:
-            with _completing_commands(selected.cli_options):
-                command(selected, **arguments)
-
-        if len(selections) == 1:
-            run_in(selections[0])
-        else:
-            runs = {selected.pipeline.name: functools.partial(run_in, selected) for selected in selections}
-            run_for_each_pipeline(runs, as_json=arguments.get("form") is OutputFormat.JSON)
+        as_json = arguments.get("form") is OutputFormat.JSON
+        run_in_each(selections, lambda selected: command(selected, **arguments), as_json=as_json)
 
     return with_all_pipelines(run)
+
+
+def run_in_each(
+    selections: Sequence[SelectedPipeline], command: Callable[[SelectedPipeline], None], *, as_json: bool
+) -> None:
+    def run_in(selected: SelectedPipeline) -> None:
+        with _completing_commands(selected.cli_options):
+            command(selected)
+
+    if len(selections) == 1:
+        run_in(selections[0])
+    else:
+        runs = {selected.pipeline.name: functools.partial(run_in, selected) for selected in selections}
+        run_for_each_pipeline(runs, as_json=as_json)
 
 
 def with_workload(command: Callable[..., None]) -> Callable[..., None]:

@@ -151,7 +151,7 @@ class PullRequestSync:
         self.cache.write()
 
     def answer_aborts(self, now: datetime) -> None:
-        """Carry out and answer only `/rollout abort`. The next sync handles the rest, and reports errors."""
+        """Carry out and answer only aborts and rollbacks. The next sync does the rest, and reports errors."""
         self._handler.now = now
         self._failures.begin(now)
         with suppress(ForgeUnavailable, ForgeRefused, ForgeChanged), self.forge.urgently():
@@ -159,7 +159,7 @@ class PullRequestSync:
                 self.owner.output, self.executor.report.output_commit, (), {}, self.forge.latest()
             )
             for action in scan_user_actions(self.forge, snapshot, self.cache, self._failures):
-                if action.verb == CommandKind.ABORT:
+                if action.verb in (CommandKind.ABORT, CommandKind.ROLLBACK):
                     self._handler.handle([action])
 
     def update_gates_of(self, prefixes: tuple[str, ...], now: datetime) -> Report:

@@ -55,7 +55,11 @@ class PassCache:
 
     def can_skip_pass(self, refs_fingerprint: str, now: datetime) -> bool:
         """Return whether to skip the pass: no ref moved, no timer is due, the clock did not go back."""
-        if refs_fingerprint != self.refs_fingerprint or self.written_at is None or now < self.written_at:
+        return refs_fingerprint == self.refs_fingerprint and self.is_quiet_at(now)
+
+    def is_quiet_at(self, now: datetime) -> bool:
+        """Return whether only a change in Git can give a pass something to do."""
+        if not self.refs_fingerprint or self.written_at is None or now < self.written_at:
             return False
         return self.wake_at is None or now < self.wake_at
 

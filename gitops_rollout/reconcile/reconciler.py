@@ -191,8 +191,11 @@ class Reconciler:
     def _new_reuse(self) -> DecisionReuse:
         return DecisionReuse(self.pipeline, self.pass_cache, self.commands, self.urgent_report, self.shown)
 
-    def list_refs(self) -> RemoteRefs:
-        """List the refs of both remotes. An idle pass makes no other request."""
+    def list_refs(self, before_source: Callable[[Mapping[str, str]], bool] | None = None) -> RemoteRefs:
+        """List the refs of both remotes. An idle pass makes no other request.
+
+        `before_source` gets the output's refs without waiting for the source, and returns whether it pushed.
+        """
         ref = f"refs/heads/{self.pipeline.source.branch}"
         branch = f"refs/heads/{self.pipeline.output.branch}"
         marker_names = marker_refs(self.pipeline.output)
@@ -200,6 +203,8 @@ class Reconciler:
         with ThreadPoolExecutor(1) as pool:
             source_query = pool.submit(self.source.refs, ref)
             listed = self.output.refs(branch, GATE_REF_PATTERN, *marker_names)
+            if before_source is not None and before_source(listed):
+                listed = self.output.refs(branch, GATE_REF_PATTERN, *marker_names)
             refs = {name: commit for name, commit in listed.items() if name not in marker_names}
             try:
                 source_refs = source_query.result()

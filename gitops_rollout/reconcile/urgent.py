@@ -1,22 +1,28 @@
-"""Publish aborts and automatic rollbacks ahead of everything else.
+"""Publish stops ahead of everything else: aborts, rollbacks and the verdicts on failing candidates.
 
 An urgent pass plans a few workloads from the output branch alone, as a pass does whose source is unreadable.
 So it builds nothing, and its cost does not depend on what else has changed. It cannot see a freeze, so it
-publishes only changes that take traffic or pods from a candidate. It leaves the pass cache alone, and the
-next full pass plans those workloads again.
+publishes only changes that no freeze holds. It leaves the pass cache alone, and the next full pass plans
+those workloads again.
+
+Each push waits only for the reads that decide it:
+
+1. `publish_stops` reads the output and the cluster. It defers all metric queries.
+2. `publish_measured` then sends those, and pushes for each workload as soon as its own checks have failed.
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import partial
 
 from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
 from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.checks.metrics.observer import DeferredQueries
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools
 from gitops_rollout.infra.git.transport import limit_timeouts
@@ -25,6 +31,7 @@ from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_m
 from gitops_rollout.output.listing import Output, read_output, read_workload_kind
 from gitops_rollout.output.own_commits import PARTIAL_TRAILER, OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.rollout_file import NAME
@@ -45,9 +52,11 @@ from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED, warn_of
 from gitops_rollout.workloads.protocol import Kind
 
 MAX_CANARIES = 20
-"""How many running rollouts one urgent pass checks for failure. Aborts in progress are always planned."""
+"""How many running rollouts one urgent pass plans. Aborts in progress are always planned."""
+_SOURCE_GRACE = 0.75
+"""The seconds for which a command waits for the source's head, once the output has answered."""
 _SOURCE_SECONDS = 2
-"""The longest time for which a silent source delays an abort."""
+"""The timeout of that request."""
 _HAS_CANDIDATE, _HAS_OFFER = (
     re.compile(rb"(?m)^  %b: (?!null$)" % key) for key in (b"candidate", b"offered")
 )
@@ -56,58 +65,93 @@ _IS_REJECTED = re.compile(rb"\bwhy: (aborted|failed)\b")
 
 
 def stops_rollouts(commands: Mapping[WorkloadKey, Command]) -> bool:
-    """Return whether there are commands, and each is an abort or the failure of an external check."""
+    """Return whether there are commands, and each is an abort, a rollback or a failed external check."""
     return bool(commands) and all(
-        command.kind is CommandKind.ABORT or (command.verdict is not None and not command.verdict.passed)
+        command.kind in (CommandKind.ABORT, CommandKind.ROLLBACK)
+        or (command.verdict is not None and not command.verdict.passed)
         for command in commands.values()
     )
 
 
-@dataclass(frozen=True)
+@dataclass
 class UrgentPass:
     """Carries out the reconciler's commands or, without any, continues aborts and rolls back failures."""
 
     reconciler: Reconciler
-    turn: int = 0
-    """Selects the running rollouts to check, if there are more than `MAX_CANARIES`."""
+    turn: int | None = None
+    """Set beside a long pass. It selects the running rollouts, if there are more than `MAX_CANARIES`.
 
-    def reconcile(self, now: datetime, listed_refs: Mapping[str, str] | None = None) -> Report | None:
+    None means that a full pass follows. That one reuses the checks' results, and ends the drains.
+    """
+    _deferred: DeferredQueries = field(default_factory=DeferredQueries, init=False)
+
+    def publish_stops(self, now: datetime, listed_refs: Mapping[str, str] | None = None) -> Report | None:
         """Report the workloads that it took on; None if there are none, or if only a full pass can help.
 
         `listed_refs` saves listing the output's refs. Raises like `Reconciler.reconcile`.
         """
-        listed = [listed_refs] if listed_refs else []
-        list_refs = partial(self.reconciler.output.refs, self._branch, GATE_REF_PATTERN)
-        urgent = self
-        if any(command.kind is CommandKind.ABORT for command in self.reconciler.commands.values()):
-            with ThreadPoolExecutor(1) as pool:
-                dating = pool.submit(self._with_source_head)
-                listed = listed or [list_refs()]
-                urgent = dating.result()
-        return retry_lost_races(lambda: urgent._attempt(listed.pop() if listed else list_refs(), now))
-
-    def _with_source_head(self) -> UrgentPass:
-        """Set each command's `source_head`, unless the source takes more than `_SOURCE_SECONDS` to answer."""
         reconciler = self.reconciler
-        ref = f"refs/heads/{reconciler.pipeline.source.branch}"
-        try:
-            with limit_timeouts(_SOURCE_SECONDS):
-                head = reconciler.source.refs(ref).get(ref, "")
-        except RolloutError, OSError:
-            return self
-        commands = {key: replace(command, source_head=head) for key, command in reconciler.commands.items()}
-        return replace(self, reconciler=replace(reconciler, commands=commands))
+        listed = [listed_refs] if listed_refs is not None else []
+        with ThreadPoolExecutor(1) as pool, reconciler.metrics_observer.deferring() as self._deferred:
+            # A veto is dated by the source's head. Without an answer, the next full pass dates it.
+            if any(command.verdict is None for command in reconciler.commands.values()):
+                source_head = pool.submit(self._read_source_head)
+                listed = listed or [self._list_refs()]
+                with suppress(TimeoutError):
+                    head = source_head.result(_SOURCE_GRACE)
+                    dated = {
+                        key: replace(each, source_head=head) for key, each in reconciler.commands.items()
+                    }
+                    reconciler = replace(reconciler, commands=dated)
+            report = retry_lost_races(
+                lambda: self._attempt(reconciler, listed.pop() if listed else self._list_refs(), now)
+            )
+        for workload in report.workloads if report else ():
+            if workload.state and not _depends_on_checks(
+                workload.state, has_command=bool(reconciler.commands)
+            ):
+                self._deferred.checks.pop(workload.key, None)
+        return report
+
+    def publish_measured(self, now: datetime) -> Iterator[Report]:
+        """Send the queries that `publish_stops` has deferred, and yield the report of each push."""
+        reconciler = replace(self.reconciler, commands={})
+
+        def publish(keys: Sequence[WorkloadKey]) -> Iterator[Report]:
+            if report := retry_lost_races(lambda: self._attempt(reconciler, self._list_refs(), now, keys)):
+                yield report
+
+        for key, results in reconciler.metrics_observer.stream_results(self._deferred.checks):
+            if any(finding.answer is Answer.NO or finding.has_timed_out for finding in results.values()):
+                yield from publish([key])
+        if self.turn is not None and self._deferred.drains:
+            yield from publish(sorted(self._deferred.drains))
+
+    def _read_source_head(self) -> str:
+        ref = f"refs/heads/{self.reconciler.pipeline.source.branch}"
+        with suppress(RolloutError, OSError), limit_timeouts(_SOURCE_SECONDS):
+            return self.reconciler.source.refs(ref).get(ref, "")
+        return ""
+
+    def _list_refs(self) -> Mapping[str, str]:
+        return self.reconciler.output.refs(self._branch, GATE_REF_PATTERN)
 
     @property
     def _branch(self) -> str:
         return f"refs/heads/{self.reconciler.pipeline.output.branch}"
 
-    def _attempt(self, refs: Mapping[str, str], now: datetime) -> Report | None:
-        reconciler, commands = self.reconciler, self.reconciler.commands
+    def _attempt(
+        self,
+        reconciler: Reconciler,
+        refs: Mapping[str, str],
+        now: datetime,
+        measured: Sequence[WorkloadKey] = (),
+    ) -> Report | None:
+        commands = reconciler.commands
         if (snapshot := self._read_snapshot(refs)) is None:
             return None
-        keys = sorted(commands) or self._select_rollouts(snapshot, now)
-        if not all(key in snapshot.workload_kinds for key in keys):
+        keys = measured or sorted(commands) or self._select_rollouts(snapshot, now)
+        if not keys or not all(key in snapshot.workload_kinds for key in keys):
             return None
         output, decisions = snapshot.output, PassDecisions()
         output.repository.fetch(
@@ -127,12 +171,22 @@ class UrgentPass:
             if isinstance(decision, WorkloadReport):
                 if commands:
                     return None
-            elif commands or withdraws_candidate(decision.previous_state, decision.state):
+            elif commands and _needs_source(commands[key], decision.previous_state):
+                return None
+            elif commands or self._may_publish(decision, is_measured=bool(measured)):
                 decision = self._with_exact_config_warning(output, decision)
                 decisions.add(
                     snapshot, publisher, replace(location, kind=decision.render_context.kind), decision
                 )
-        return self._publish(snapshot, publisher, decisions, now) if decisions.staged else None
+        return self._publish(reconciler, snapshot, publisher, decisions, now) if decisions.staged else None
+
+    def _may_publish(self, planned: RenderedPlan, *, is_measured: bool) -> bool:
+        before, after = planned.previous_state, planned.state
+        if before is None or not withdraws_candidate(before, after):
+            return _advances_rollback(before, after)
+        if before.offered is not None or before.abort.has_traffic_to_move:
+            return True
+        return self.turn is not None and (is_measured or planned.key not in self._deferred.drains)
 
     def _read_snapshot(self, refs: Mapping[str, str]) -> Snapshot | None:
         """Read the output alone. Return None if its branch is missing or was rewound."""
@@ -167,13 +221,16 @@ class UrgentPass:
                 is_running = _HAS_OFFER.search(raw) and not _IS_REJECTED.search(raw)
                 (canaries if is_running else aborts).append(keys)
                 same_in_git += keys if is_same else ()
-        if observer is None:
+        if observer is None and reconciler.metrics_observer.metrics is None:
             canaries = []  # nothing shows that a candidate fails
-        elif store is not None:
-            undisturbed = store.find_undisturbed(same_in_git, observer, now)
-            canaries = [keys for keys in canaries if undisturbed.isdisjoint(keys)]
-        start = self.turn * MAX_CANARIES % max(len(canaries), 1)
-        watched = [*canaries[start:], *canaries[:start]][:MAX_CANARIES]
+        undisturbed = store.find_undisturbed(same_in_git, observer, now) if store is not None else {}
+        checks = [(key, step) for key, step in undisturbed.items() if step is not None]
+        self._deferred.checks |= checks if self.turn is None else _take_turn(checks, self.turn)
+        watched = _take_turn(
+            [keys for keys in canaries if undisturbed.keys().isdisjoint(keys)], self.turn or 0
+        )
+        if self.turn is None:
+            aborts = [keys for keys in aborts if undisturbed.keys().isdisjoint(keys)]
         return [key for keys in (*aborts, *watched) for key in keys if key in snapshot.workload_kinds]
 
     def _with_exact_config_warning(self, output: Output, rendered: RenderedPlan) -> RenderedPlan:
@@ -195,9 +252,14 @@ class UrgentPass:
         return replace(rendered, plan=replace(plan, notes=notes))
 
     def _publish(
-        self, snapshot: Snapshot, publisher: Publisher, decisions: PassDecisions, now: datetime
+        self,
+        reconciler: Reconciler,
+        snapshot: Snapshot,
+        publisher: Publisher,
+        decisions: PassDecisions,
+        now: datetime,
     ) -> Report:
-        reconciler, staged = self.reconciler, decisions.staged
+        staged = decisions.staged
         trailers = (*mode_trailers(snapshot.desired_state.pipeline), *reconciler.command_trailers(decisions))
         changed = [workload.location.folder for workload in staged if workload.has_changes]
         if not snapshot.own_commits.are_others_untouched(changed):
@@ -259,6 +321,33 @@ def withdraws_candidate(before: State | None, after: State) -> bool:
     if before is None or before.candidate is None or before.stable != after.stable:
         return False
     return after.offered is None or (after.published.weight or 0) < (before.published.weight or 0)
+
+
+def _needs_source(command: Command, state: State | None) -> bool:
+    """A workload that is being deleted rolls back only if its spec has returned to the source."""
+    return command.kind is CommandKind.ROLLBACK and state is not None and state.withdraw is not None
+
+
+def _advances_rollback(before: State | None, after: State) -> bool:
+    """Return whether a plan gives more traffic or replicas to the target of a `rollback` command."""
+    if before is None or not before.approvals.is_immediate or before.candidate != after.candidate:
+        return False
+    return (
+        after.published.traffic_percent > before.published.traffic_percent
+        or after.partition != before.partition
+    )
+
+
+def _depends_on_checks(state: State, *, has_command: bool) -> bool:
+    """Return whether failing checks would take more traffic from the candidate, after an urgent change."""
+    if state.offered is not None:
+        return not has_command
+    return state.abort.has_traffic_to_move and not state.abort.is_failing
+
+
+def _take_turn[Item](items: Sequence[Item], turn: int) -> list[Item]:
+    start = turn * MAX_CANARIES % max(len(items), 1)
+    return [*items[start:], *items[:start]][:MAX_CANARIES]
 
 
 @dataclass(frozen=True, eq=False)

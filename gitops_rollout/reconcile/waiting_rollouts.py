@@ -118,12 +118,14 @@ class ReportStore:
             return
 
     def find_undisturbed(
-        self, keys: Iterable[WorkloadKey], observer: ClusterObserver, now: datetime
-    ) -> set[WorkloadKey]:
-        """Return the waiting rollouts that have no metric checks, and for which the cluster is the same."""
-        entries = {key: entry for key in keys if (entry := self.load(key)) and entry.checks is None}
-        logs = {key: entry.cluster_reads for key, entry in entries.items() if entry.is_valid_at(now)}
-        return observer.find_unchanged(logs)
+        self, keys: Iterable[WorkloadKey], observer: ClusterObserver | None, now: datetime
+    ) -> dict[WorkloadKey, StepChecks | None]:
+        """Return the waiting rollouts for which the cluster is the same, each with its metric checks."""
+        entries = {key: entry for key in keys if (entry := self.load(key)) and entry.is_valid_at(now)}
+        if observer is not None:
+            unchanged = observer.find_unchanged({key: entry.cluster_reads for key, entry in entries.items()})
+            entries = {key: entry for key, entry in entries.items() if key in unchanged}
+        return {key: entry.checks and entry.checks.at(now) for key, entry in entries.items()}
 
     def discard(self, key: WorkloadKey) -> None:
         self.cache.put(f"{_PREFIX}/{key}", b"")

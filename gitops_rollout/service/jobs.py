@@ -47,6 +47,7 @@ from gitops_rollout.service.pipeline.outage_log import FILE_NAME, OUTPUT_ERRORS,
 from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.service.settings_reload import ActiveSettings
 from gitops_rollout.service.sharding import RENEW_SECONDS, ReplicaMembership
+from gitops_rollout.service.urgent_passes import StopSource
 
 if TYPE_CHECKING:
     from gitops_rollout.service.notifications.notifier import DeliveryRecord
@@ -233,13 +234,17 @@ class ServiceJobs:
         runner.prober = self.probers.setdefault(name, Prober(lambda: self.watches.request_pass(name)))
         runner.deleted_pods = self.deleted_pods.setdefault(name, DeletedPods())
 
-    def run_urgent_pass(self, name: str, turn: int) -> None:
+    def run_urgent_pass(self, name: str, turn: int, source: StopSource) -> None:
         """Carry out the aborts and rollbacks of a pipeline that is in a long pass.
 
         The next pass updates the board and the metrics, and meets and reports any lasting error.
         """
         settings, pipeline = self.active_settings.settings, self.active_settings.pipelines.get(name)
         if pipeline is None or not self.replicas.owns(shard_key(pipeline)):
+            return
+        if {StopSource.METRICS: pipeline.metrics, StopSource.COMMENTS: pipeline.forge}.get(
+            source, True
+        ) is None:
             return
         try:
             with (
@@ -248,25 +253,36 @@ class ServiceJobs:
                 open_pipeline(borrowed, pipeline) as runner,
             ):
                 runner.clock, runner.outage_log = partial(datetime.now, UTC), self._outage_log(pipeline)
-                try:
-                    runner.check_output()
+                runner.prober = self.probers.get(name)
+                if source is StopSource.CLUSTER:
+                    self._stop_or_watch(runner, turn)
+                elif source is StopSource.METRICS:
                     self._record_urgent_pass(pipeline, runner.run_urgent_pass(datetime.now(UTC), {}, turn))
-                except OUTPUT_ERRORS as error:
-                    # The long pass may be waiting for the same server.
-                    runner.prober = self.probers.get(name)
-                    report = runner.keep_watching(error, datetime.now(UTC))
-                    self._record_watch(runner, report, error, is_owner=True)
-                    raise
-                # Otherwise the long pass is answering comments itself.
-                if (lock := self.commands_locks[name]).acquire(blocking=False):
-                    try:
-                        self._record_urgent_pass(pipeline, runner.answer_abort_comments(datetime.now(UTC)))
-                    finally:
-                        lock.release()
+                else:
+                    self._answer_comments(runner)
         except RolloutError as error:
             log.debug("%s: an urgent pass failed: %s", name, error)
         except Exception:  # a bug must be logged, but must not end the urgent passes
             log.exception("%s: unexpected error; please report it", name)
+
+    def _stop_or_watch(self, runner: PipelineRunner, turn: int) -> None:
+        try:
+            runner.check_output()
+            report = runner.run_urgent_pass(datetime.now(UTC), {}, turn, measures=False)
+        except OUTPUT_ERRORS as error:
+            # The long pass may be waiting for the same server.
+            self._record_watch(runner, runner.keep_watching(error, datetime.now(UTC)), error, is_owner=True)
+            raise
+        self._record_urgent_pass(runner.pipeline, report)
+
+    def _answer_comments(self, runner: PipelineRunner) -> None:
+        runner.prober = None  # it belongs to the long pass
+        # If the lock is taken, the long pass is answering comments itself.
+        if (lock := self.commands_locks[runner.pipeline.name]).acquire(blocking=False):
+            try:
+                self._record_urgent_pass(runner.pipeline, runner.answer_abort_comments(datetime.now(UTC)))
+            finally:
+                lock.release()
 
     def _record_urgent_pass(self, pipeline: Pipeline, report: Report | None) -> None:
         if report is None:

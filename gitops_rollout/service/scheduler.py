@@ -14,7 +14,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
-from importlib import import_module
 
 from apscheduler.events import EVENT_JOB_EXECUTED
 from apscheduler.executors.pool import BasePoolExecutor
@@ -24,6 +23,7 @@ from apscheduler.schedulers.background import BackgroundScheduler
 from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.service.jobs import ServiceJobs, shard_key
+from gitops_rollout.service.pipeline.connections import import_clients
 from gitops_rollout.service.sharding import RENEW_SECONDS
 from gitops_rollout.service.trigger import Trigger
 from gitops_rollout.service.urgent_passes import UrgentPasses
@@ -41,16 +41,6 @@ Job = tuple[Callable[[str], None], str]
 
 MAX_BACKOFF_SECONDS = 300.0
 """The longest backoff in seconds, unless the interval is longer."""
-
-
-def _import_clients(settings: Settings) -> None:
-    """Import the libraries that jobs import on first use.
-
-    Two threads that enter one package by different modules can each get a half-imported one.
-    """
-    import_module("requests")
-    if any(pipeline.cluster for pipeline in settings.pipelines):
-        import_module("kubernetes")
 
 
 def backoff_seconds(interval: float, failures: int) -> float:
@@ -94,6 +84,7 @@ class JobScheduler:
         """Start no more jobs, and wait for the running ones."""
         self.scheduler.shutdown(wait=False)
         self.threads.shutdown()
+        self.urgent_passes.close()
 
     def sync_jobs(self, before: Settings | None = None) -> None:
         """Add and remove jobs to match the active settings. A running pass is allowed to finish.
@@ -101,7 +92,7 @@ class JobScheduler:
         After a reload, `before` holds the previous settings, and new or changed pipelines get a pass at once.
         """
         settings = self.jobs.active_settings.settings
-        _import_clients(settings)
+        import_clients(settings)
         timing = settings.interval, settings.jitter
         wanted, existing = self._wanted_jobs(settings), {job.id for job in self.scheduler.get_jobs()}
         for name in existing - wanted.keys() - {_LEASE_JOB}:

@@ -17,6 +17,7 @@ from gitops_rollout.service.pipeline.borrowed_cache import borrow_cache
 from gitops_rollout.service.pipeline.runner import open_pipeline
 from gitops_rollout.service.pipeline.settings_file import load_settings
 from gitops_rollout.service.settings_reload import ActiveSettings
+from gitops_rollout.service.urgent_passes import StopSource
 from gitops_rollout.source.reader import SourceReader
 from tests.abort.forge_rollout import start_rollout
 from tests.cli.shell import run
@@ -130,7 +131,9 @@ def test_an_abort_does_not_hide_an_old_folder_that_was_restored_by_hand(world):
 
 def test_urgent_passes_run_beside_a_long_pass_only(monkeypatch):
     ran, turns = Event(), []
-    passes = urgent_passes.UrgentPasses(lambda _name, turn: (turns.append(turn), ran.set()))
+    passes = urgent_passes.UrgentPasses(
+        lambda _name, turn, source: source is StopSource.CLUSTER and (turns.append(turn), ran.set())
+    )
     monkeypatch.setattr(urgent_passes, "LONG_PASS_SECONDS", 3600)
     with passes.beside_pass("main", 3600):
         passes.request("main")
@@ -153,7 +156,9 @@ def test_a_comment_aborts_while_a_pass_runs_and_is_answered_once(tmp_path, work)
         settings = load_settings(tmp_path / "service.yaml")
         with open_pipeline(settings, settings.pipelines[0]):
             work.clear()
-            ServiceJobs(ActiveSettings(settings)).run_urgent_pass(settings.pipelines[0].name, 0)
+            ServiceJobs(ActiveSettings(settings)).run_urgent_pass(
+                settings.pipelines[0].name, 0, StopSource.COMMENTS
+            )
         assert (work, site.is_restored("chat")) == (["chat"], True)
         site.serve()
         replies = [comment.body for comment in ground.forge.comments(request) if "of mel" in comment.body]

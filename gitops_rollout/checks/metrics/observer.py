@@ -8,8 +8,9 @@ The policy's `proof` says who verifies a step: the service, by reading the clust
 who merges the gate (`Manual`).
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, as_completed
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 
@@ -65,6 +66,9 @@ _MIN_LOOKBACK = 600
 """The seconds of samples that a drain is judged by, unless `timeouts.drain` is longer."""
 _ENDED_AFTER = 60
 """The seconds without a sample after which the series of a deleted pod counts as ended."""
+_CONCURRENT_STEPS = 4
+"""The workloads whose checks run at the same time, so that one slow query delays no other verdict."""
+_DEFERRED_DRAIN = Finding(Answer.NO, "its requests have not been counted yet", is_deferred=True)
 _NO_PROMETHEUS_MESSAGE = "checks cannot run: name a Prometheus under `metrics` in the settings"
 _GAUGE = "kthena_router_active_upstream_requests"
 
@@ -80,6 +84,14 @@ class StepChecks:
 
     def at(self, now: datetime) -> StepChecks:
         return replace(self, soak=replace(self.soak, now=int(now.timestamp())))
+
+
+@dataclass(slots=True)
+class DeferredQueries:
+    """The queries that some plans would have sent."""
+
+    checks: dict[WorkloadKey, StepChecks] = field(default_factory=dict)
+    drains: set[WorkloadKey] = field(default_factory=set)
 
 
 @dataclass
@@ -104,6 +116,16 @@ class MetricsObserver:
     find_rival: Callable[[WorkloadKey], str] | None = None
     """Set if other clusters' pipelines use this Prometheus. Names one that has a workload, or returns ""."""
     deleted_pods: DeletedPods = field(default_factory=DeletedPods)
+    _deferred: DeferredQueries | None = None
+
+    @contextmanager
+    def deferring(self) -> Iterator[DeferredQueries]:
+        """Collect the queries of this block instead of sending them. No check passes, and no drain ends."""
+        self._deferred = DeferredQueries()
+        try:
+            yield self._deferred
+        finally:
+            self._deferred = None
 
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
@@ -121,6 +143,11 @@ class MetricsObserver:
         cluster_proof = policy.proof is Proof.CLUSTER
         if cluster_proof and state.offered is not None and state.candidate is None:
             return replace(inputs, missing_metrics=self._find_missing_metrics(inputs, published))
+        if soak is None and state.abort.has_traffic_to_move:
+            # The abort may have begun in this pass, before the checks of its last step had answered.
+            _, results = self._results.get(inputs.key, (None, {}))
+            failing = {fact: finding for fact, finding in results.items() if finding.fails_most_requests}
+            return _with_findings(inputs, failing) if failing else inputs
         if soak is None or (self.metrics is None and not cluster_proof):
             return inputs
         soak = _add_weight(_add_health(soak, inputs, state), inputs, state)
@@ -128,17 +155,17 @@ class MetricsObserver:
         checks = StepChecks(soak, policy.timeouts.progress if cluster_proof else None, pods)
         if not soak.interrupted:  # time alone ends an interruption
             self.repeatable[inputs.key] = checks
-        measured, results = self._results.get(inputs.key, (None, {}))
-        if measured != checks:
-            results = self.run_checks({inputs.key: checks})[inputs.key]
-        return _with_findings(inputs, results)
+        if self._deferred is not None and self.metrics is not None:
+            self._deferred.checks[inputs.key] = checks
+            return inputs
+        return _with_findings(inputs, self.run_checks({inputs.key: checks})[inputs.key])
 
     def _find_missing_metrics(self, inputs: PlanInput, published: PublishedState) -> dict[str, str] | None:
         """Return why the offered revision's checks will have no data, by name; None if that is unknown."""
         state, history = published.file.state, published.history
         kind = inputs.kind.under(state.strategy)
         checks, offered = rollout_metric_checks(kind, state), history.get(state.offered)
-        if self.metrics is None or self._outage or not checks or offered is None:
+        if self.metrics is None or self._outage or self._deferred or not checks or offered is None:
             return None
         missing = {check.name: why for check in checks if (why := why_unusable(check, kind, offered.text))}
         if history.get(state.stable) is None or not inputs.observation.has_ready_replica(state.stable):
@@ -159,20 +186,36 @@ class MetricsObserver:
 
     def run_checks(self, steps: Mapping[WorkloadKey, StepChecks]) -> dict[WorkloadKey, dict[Fact, Finding]]:
         """Return the results of each workload's checks."""
-        results: dict[WorkloadKey, dict[Fact, Finding]] = {key: {} for key in steps}
+        return dict(self.stream_results(steps))
+
+    def stream_results(
+        self, steps: Mapping[WorkloadKey, StepChecks]
+    ) -> Iterator[tuple[WorkloadKey, dict[Fact, Finding]]]:
+        """Yield the results of each workload's checks, as soon as it has them all."""
+        unmeasured = {}
+        for key, step in steps.items():
+            measured, results = self._results.get(key, (None, {}))
+            if measured == step:
+                yield key, results
+            else:
+                unmeasured[key] = step
+        with ThreadPoolExecutor(_CONCURRENT_STEPS) as pool:
+            jobs = {pool.submit(self._run_step, key, step): key for key, step in unmeasured.items()}
+            for job in as_completed(jobs):
+                key = jobs[job]
+                self._results[key] = steps[key], job.result()
+                yield key, job.result()
+
+    def _run_step(self, key: WorkloadKey, step: StepChecks) -> dict[Fact, Finding]:
+        checks = step.soak.checks
         # A step's checks run in parallel, so that together they take at most one deadline.
-        with ThreadPoolExecutor(max((len(step.soak.checks) for step in steps.values()), default=1)) as pool:
-            doubts = {key: pool.submit(self._find_step_doubt, key, step) for key, step in steps.items()}
-            jobs = [
-                (key, check, step, doubts[key]) for key, step in steps.items() for check in step.soak.checks
-            ]
-            findings = pool.map(lambda job: self._check_result(*job), jobs)
-            for (key, check, *_), finding in zip(jobs, findings, strict=True):
-                results[key][Fact(FactType.PASSED, check.name)] = replace(
-                    finding, match_labels=self.match_labels
-                )
-        self._results |= {key: (step, results[key]) for key, step in steps.items()}
-        return results
+        with ThreadPoolExecutor(max(len(checks), 1)) as pool:
+            doubt = pool.submit(self._find_step_doubt, key, step)
+            findings = pool.map(lambda check: self._check_result(key, check, step, doubt), checks)
+            return {
+                Fact(FactType.PASSED, check.name): replace(finding, match_labels=self.match_labels)
+                for check, finding in zip(checks, findings, strict=True)
+            }
 
     def add_drain_status(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add to the plan input whether the requests to a draining revision have stopped and finished.
@@ -194,6 +237,9 @@ class MetricsObserver:
         since = by_cluster.since if by_cluster else default_since
         if by_cluster and not since and by_cluster.answer is not Answer.UNKNOWN:
             return inputs  # it goes by the pods that send work, whose series end with them
+        if self._deferred is not None:
+            self._deferred.drains.add(inputs.key)
+            return _with_findings(inputs, {fact: _DEFERRED_DRAIN})
         # Gateways need `timeouts.settle` to apply the change, and may send new requests until then.
         settled = parse_timestamp(since or traffic_changed(state)) + timedelta(seconds=policy.timeouts.settle)
         subject = subject_of(inputs.key, published.history, state, fact.subject, kind)

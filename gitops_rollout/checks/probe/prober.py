@@ -163,6 +163,14 @@ class Prober:
         new = tuple(answers for answers in recorded if answers not in state.stableAnswers)
         return replace(inputs, probe_results=results, stable_answers=new) if results or new else inputs
 
+    def copy_finished(self) -> Prober:
+        """Return a prober that has the finished probes, and starts none. Any thread may call this."""
+        runs = {
+            key: {name: run for name, run in [*by_name.items()] if run.finished.is_set()}
+            for key, by_name in [*self._runs.items()]
+        }
+        return Prober(may_start=False, _runs=runs)
+
     def finish(self) -> bool:
         """Wait for the running probes, and start no more. Return whether any has run."""
         self.may_start = False

@@ -3,6 +3,9 @@
 A pass reads the source and the output branch, commits the changes that are due, and opens the next gates.
 """
 
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -10,29 +13,34 @@ from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.settings.lint import lint_single_pass
-from gitops_rollout.cli.delivery import run_user_pass
+from gitops_rollout.cli.delivery import run_user_pass, stop_as_user
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selected import SelectedPipeline
-from gitops_rollout.cli.selection import for_each_pipeline
+from gitops_rollout.cli.selection import for_each_pipeline, run_in_each, with_all_pipelines
 from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.reconcile.report.combined import combine_reports, note_earlier_changes
 from gitops_rollout.reconcile.report.failures import failures_of
 from gitops_rollout.reconcile.report.new_defaults import describe_new_defaults, list_underived
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.report.printed_commands import complete_commands
 from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.service.pipeline.connections import import_clients
 from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS
-from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.service.pipeline.single_pass import run_single_pass
 from gitops_rollout.workloads.registry import workload_ref
 
 
-@for_each_pipeline
-def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbose: Verbose = False) -> None:
+@with_all_pipelines
+def once(
+    selections: Sequence[SelectedPipeline], form: FormatOption = OutputFormat.TEXT, verbose: Verbose = False
+) -> None:
     """Run one pass: read both repositories, commit the changes, open the gates that are due.
 
     It lists the workloads that changed or need attention. Without --pipeline, it runs all pipelines in order.
@@ -40,7 +48,37 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
     Exit codes: 0 success, 1 an error, a failing system or a blocked workload, 2 bad settings, 3 some input
     was refused and the rest was processed.
     """
+    stops = _stop_in_all(selections) if len(selections) > 1 else {}
+    run_in_each(
+        selections,
+        lambda where: _run_once(where, stops.get(where.pipeline.name), form, verbose=verbose),
+        as_json=form is OutputFormat.JSON,
+    )
 
+
+def _stop_in_all(selections: Sequence[SelectedPipeline]) -> dict[str, Report | None]:
+    """Publish the due stops of all pipelines side by side, so that none waits for another's pass."""
+
+    def stop(where: SelectedPipeline) -> Report | None:
+        # The pipeline's pass meets and reports any lasting error.
+        with suppress(RolloutError), open_pipeline(where.settings, where.pipeline) as runner:
+            return (
+                stop_as_user(runner)
+                if where.uses_user_token
+                else runner.stop_failing_rollouts(datetime.now(UTC))
+            )
+        return None
+
+    judged = [where for where in selections if where.pipeline.observes or where.pipeline.metrics]
+    if judged:
+        import_clients(selections[0].settings)
+    with console.spinner("Looking for failing rollouts"), ThreadPoolExecutor(len(selections)) as pool:
+        return {
+            where.pipeline.name: report for where, report in zip(judged, pool.map(stop, judged), strict=True)
+        }
+
+
+def _run_once(where: SelectedPipeline, stops: Report | None, form: OutputFormat, *, verbose: bool) -> None:
     def run(runner: PipelineRunner) -> Report:
         runner.clock = partial(datetime.now, UTC)
         try:
@@ -53,8 +91,13 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
                         error.add_note(step.command)
             raise
 
-    with console.spinner("Running a pass"):
-        report = run_single_pass(where.settings, where.pipeline, run)
+    try:
+        with console.spinner("Running a pass"):
+            report = run_single_pass(where.settings, where.pipeline, run)
+    except RolloutError as error:
+        note_earlier_changes(error, [stops] if stops else [])
+        raise
+    report = combine_reports(stops, report) if stops else report
     report = replace(report, warnings=(*report.warnings, *lint_single_pass(where.settings, where.pipeline)))
     report = complete_commands(replace(report, failures=failures_of(report)), where.cli_options)
     formatter = where.formatter(Tense.DID)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cache, cached_property, partial
+from functools import cached_property, partial
 from typing import Literal
 
 from gitops_rollout.api.controllers import RELEASED_BEFORE_V1_1, Kthena
@@ -113,6 +113,8 @@ class ClusterObserver:
     failures: set[Failure] = field(default_factory=set)
     """The failed reads of this pass that a rollout depends on."""
     _log: ReadLog | None = None
+    _versions: dict[Read, str | None] = field(default_factory=dict)
+    """The answers of `find_unchanged`, which a pass asks first for its stops and then for everything."""
     _namespace_lists: dict[Read, tuple[Listed, str]] = field(default_factory=dict)
     """Each list with its version."""
     _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
@@ -132,7 +134,7 @@ class ClusterObserver:
 
     def find_unchanged(self, logs: Mapping[WorkloadKey, ReadLog]) -> set[WorkloadKey]:
         """Repeat the reads of an earlier pass, and return the workloads whose answers are all the same."""
-        reads = {read for log in logs.values() for read, _ in log}
+        reads = {read for log in logs.values() for read, _ in log} - self._versions.keys()
         namespaces = {read.namespace for read in reads if read.kind == "Pod"}
         requests = [
             (read.api_version, read.kind, dict(read.labels))
@@ -148,7 +150,12 @@ class ClusterObserver:
 
         # The copy reports failed reads to this observer, but keeps its incomplete objects to itself.
         checker = replace(self, connect=connect, _cluster=None, _shared_objects={}, _namespace_lists={})
-        current_version = cache(checker._current_version)
+
+        def current_version(read: Read) -> str | None:
+            if read not in self._versions:
+                self._versions[read] = checker._current_version(read)
+            return self._versions[read]
+
         unchanged = {
             key for key, log in logs.items() if all(current_version(read) == version for read, version in log)
         }

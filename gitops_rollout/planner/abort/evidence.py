@@ -71,6 +71,8 @@ class DrainFacts:
     """None if it is not observed."""
     has_arrivals: bool = False
     """Whether the draining pods still get new requests."""
+    is_deferred: bool = False
+    """Whether the metrics have not been asked yet."""
     is_counted: bool = False
     """Whether metrics show how many requests the candidate has in flight."""
     are_frontends_stopping: bool = False

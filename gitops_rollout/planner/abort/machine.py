@@ -185,10 +185,11 @@ def _drain(step: Step, seen: Evidence, now: datetime) -> Step:
     is_late = abort.deadline is not None and abort.deadline <= now
     if is_late and route is not None and not route.is_current:
         return replace(step, abort=replace(abort, unsynced_at=now))
-    if _keeps_clients_on_candidate(abort, seen, now):
+    awaits_count = seen.drain.is_deferred and abort.cause is not Cause.FORCED
+    if not awaits_count and _keeps_clients_on_candidate(abort, seen, now):
         return _end_wait(step).remark(Remark.OPEN_CONNECTIONS)
     is_in_use = seen.candidate.is_bound or (seen.drain.has_arrivals and not seen.setup.keeps_connections)
-    if is_in_use or not _is_overdue(step, seen, now):
+    if awaits_count or is_in_use or not _is_overdue(step, seen, now):
         return step
     return _end_wait(step).remark(Remark.DRAIN_DEADLINE)
 

@@ -191,6 +191,7 @@ def _observe_drain(inputs: PlanInput, builder: PlanBuilder) -> DrainFacts:
     return DrainFacts(
         route=observe_route(inputs, builder),
         has_arrivals=any(finding.has_arrivals for finding in observation.findings.values()),
+        is_deferred=any(finding.is_deferred for finding in observation.findings.values()),
         is_counted=state.candidate in observation.in_flight,
         are_frontends_stopping=bool(stopped_senders(inputs.kind, builder.history, state, state.candidate)),
     )

@@ -143,14 +143,15 @@ def _undo_traffic_increase(builder: PlanBuilder) -> PlanBuilder:
 
 
 def _record_start(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Record the facts that only an abort's first plan can see."""
+    """Record the facts that an abort's later plans cannot see."""
     state = builder.state
     abort = state.abort
-    if abort.stage is not Stage.RECORDED:
-        return builder
     findings = (*inputs.observation.findings.values(), *inputs.probe_results.values())
-    if any(finding.fails_most_requests for finding in findings):
+    # An abort does not wait for the checks, so their results may come when it has begun.
+    if abort.has_traffic_to_move and any(finding.fails_most_requests for finding in findings):
         abort = replace(abort, is_failing=True)
+    if abort.stage is not Stage.RECORDED:
+        return builder if abort == state.abort else with_abort(builder, abort)
     services = (
         state.followed_services if route_of(state).selects_pods and not state.stops_stable_first else ()
     )

@@ -134,6 +134,8 @@ class Finding:
     """Whether an undecided metric check has had all the time that it gets, while Prometheus worked."""
     has_arrivals: bool = False
     """Whether new requests are seen to reach a draining revision. No deadline may then end its drain."""
+    is_deferred: bool = field(default=False, kw_only=True)
+    """Whether a drain's queries were left for later, so that a stop need not wait. It does not end now."""
     fails_most_requests: bool = False
     """Whether a check shows that the candidate fails over half of its requests."""
     lacks_requests: bool = False

@@ -4,7 +4,8 @@ Start with `pass_report`, which defines `Report` and `WorkloadReport`. `reasons`
 `workload_status` picks one. `workload_view` builds the view that every display reads, and `status_formatter`
 adapts it to a dry run. `json_output` serializes reports, `command_result` decides whether a command took
 effect, and `printed_commands` makes suggested commands ready to paste. Only two modules do I/O: `pass_log`
-writes the service's log, and `failures` stores the last pass's failures in the cache.
+writes the service's log, and `failures` stores the last pass's failures in the cache. `combined` joins the
+reports of consecutive passes.
 
 - Health: `health` judges it, and `incidents` finds outages and stuck rollbacks. `conditions` computes the
   detailed status conditions.

@@ -10,6 +10,7 @@ import os
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager, suppress
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -33,6 +34,16 @@ from gitops_rollout.output.listing import read_output
 
 if TYPE_CHECKING:
     from gitops_rollout.cluster.client.watch import KubernetesWatch
+
+
+def import_clients(settings: Settings) -> None:
+    """Import the libraries that passes import on first use, before several run at the same time.
+
+    Two threads that enter one package by different modules can each get a half-imported one.
+    """
+    import_module("requests")
+    if any(pipeline.cluster for pipeline in settings.pipelines):
+        import_module("kubernetes")
 
 
 def cache_folder(settings: Settings) -> Path:

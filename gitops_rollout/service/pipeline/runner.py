@@ -2,14 +2,14 @@
 
 `PipelineRunner.run_pass` lists the steps of a pass. Every step is safe to repeat and reads its inputs anew,
 so the next pass finishes whatever an error or a crash left undone. An urgent pass takes the same steps for
-aborts alone, without the source.
+aborts and rollbacks alone, without the source. Every pass begins with one.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import partial
+from functools import partial, reduce
 
 from gitops_rollout.api.errors import (
     BadSettings,
@@ -24,6 +24,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.checks.metrics.observer import MetricsObserver
 from gitops_rollout.cluster.apply.branch import apply_output_branch
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.apply.unfinished import check_unfinished
@@ -32,6 +33,7 @@ from gitops_rollout.infra.cache.files import CacheFile
 from gitops_rollout.infra.git.dry_run import DryRunRepository, PinnedRepository
 from gitops_rollout.infra.git.transport import limit_timeouts
 from gitops_rollout.infra.net.progress import report_progress
+from gitops_rollout.infra.ports import RefUpdate
 from gitops_rollout.output.gates.branches import without_drafts
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import changed_sync_folders
@@ -40,6 +42,7 @@ from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.planner.state.gate import gate_ref_prefix
 from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
 from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
+from gitops_rollout.reconcile.gate_push import GatePushes
 from gitops_rollout.reconcile.pass_cache import (
     PassCache,
     read_pass_cache,
@@ -47,6 +50,7 @@ from gitops_rollout.reconcile.pass_cache import (
 )
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.reconcile.reconciler import Reconciler
+from gitops_rollout.reconcile.report.combined import add_earlier_writes, combine_reports, note_earlier_changes
 from gitops_rollout.reconcile.report.failures import failures_of
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.report.status_formatter import with_open_gates_only
@@ -54,6 +58,7 @@ from gitops_rollout.reconcile.snapshot import RemoteRefs
 from gitops_rollout.reconcile.urgent import UrgentPass, stops_rollouts
 from gitops_rollout.router.client.policy_sender import PolicySender
 from gitops_rollout.service.pipeline.connections import (
+    open_metrics,
     open_pod_proxy,
     resolve_repository_url,
 )
@@ -68,6 +73,8 @@ from gitops_rollout.source.restriction import restriction_of
 from gitops_rollout.source.retired_owners import RetirementRecord, read_record
 
 _CANNOT_PUSH = (BranchProtected, PushRejected, NotSigned)
+_COMMAND_QUERY_SECONDS = 5
+"""The timeout of the checks that a command runs after its push, while its user waits."""
 
 
 @dataclass(slots=True)
@@ -95,17 +102,20 @@ class PipelineRunner(OutageWatcher):
 
     def reconcile_and_apply(self, now: datetime, commands: Commands) -> Report:
         """Run only the steps that carry out commands, and leave pull requests and statuses alone."""
-        urgent, refs = self._stop_rollouts(now, commands), None
-        if urgent is None:
-            refs = self._list_refs()
-            # A new source commit may take long to build, plan and apply.
-            may_roll_back = self.pipeline.observes and not (commands or refs.source_error)
-            if may_roll_back and self._read_pass_cache().source_commit not in ("", refs.source_commit):
-                with suppress(*_CANNOT_PUSH):
-                    urgent = _only_changes(self._run_urgently(now, {}, listed_refs=refs.output_refs))
-        if urgent is None:
-            return self._apply_to_cluster(self._reconcile(commands, now, refs))
-        return add_earlier_writes(urgent, self._apply_to_cluster(self._reconcile({}, now, urgent=urgent)))
+        stops: list[Report] = []
+        refs = metrics = None
+        try:
+            if not commands:
+                metrics = self.build_metrics_observer()
+                refs = self._list_refs(partial(self._publish_due_stops, now, metrics, stops))
+            elif stopped := self._stop_rollouts(now, commands):
+                stops, commands = [stopped], {}
+            urgent = reduce(combine_reports, stops) if stops else None
+            report = self._apply_to_cluster(self._reconcile(commands, now, refs, urgent, metrics))
+        except RolloutError as error:
+            note_earlier_changes(error, stops)
+            raise
+        return add_earlier_writes(urgent, report) if urgent else report
 
     def publish(self, now: datetime) -> Report:
         """Push the output and its gates, and apply nothing."""
@@ -113,26 +123,40 @@ class PipelineRunner(OutageWatcher):
 
     # Urgent passes
 
-    def run_urgent_pass(self, now: datetime, commands: Commands, turn: int = 0) -> Report | None:
+    def run_urgent_pass(
+        self, now: datetime, commands: Commands, turn: int = 0, *, measures: bool = True
+    ) -> Report | None:
         """Publish and apply only the commands or, without any, the aborts and rollbacks that are due.
 
         The report covers only their workloads. None means that nothing was done: commands need a full pass.
+        Unless it `measures`, it leaves out the stops that depend on metrics.
         """
         if not commands:
             self._send_router_policies()
-        report = self._run_urgently(now, commands, turn)
-        if report is not None and report.commits and self.pipeline.gate_group and commands:
-            report = self._sync_gate_groups(report)
+        report = self._run_urgently(now, commands, turn, measures=measures)
         return report and self._with_cluster_failures(report)
+
+    def stop_failing_rollouts(self, now: datetime) -> Report | None:
+        """Take only the first step of a pass: publish and apply the stops that are due."""
+        stops: list[Report] = []
+        self._send_router_policies()
+        refs = self.output.refs(self._output_ref, GATE_REF_PATTERN)
+        self._publish_due_stops(now, self.build_metrics_observer(), stops, refs)
+        return reduce(combine_reports, stops) if stops else None
 
     def check_output(self) -> None:
         """Raise the error of the output's server, unless it answers within ten seconds."""
         with limit_timeouts(10):
             self.output.refs(self._output_ref)
 
-    def update_pull_requests_of(self, report: Report, now: datetime) -> Report:
-        """Open and close the pull requests of an urgent pass's workloads."""
-        if self.pipeline.forge is None or self.pipeline.gate_group:
+    def update_gates_of(self, report: Report, withheld: Sequence[RefUpdate], now: datetime) -> Report:
+        """Push the gate branches that an urgent pass has withheld, and update their pull requests."""
+        pushes = GatePushes()
+        pushes.push(self.output, withheld)
+        report = pushes.add_to(report)
+        if self.pipeline.gate_group:
+            return self._sync_gate_groups(report) if report.commits else report
+        if self.pipeline.forge is None:
             return report
         keys = (workload.key for workload in report.workloads)
         prefixes = tuple(f"{gate_ref_prefix(key, self.kinds[key.kind].short)}/" for key in keys)
@@ -140,7 +164,7 @@ class PipelineRunner(OutageWatcher):
             return pull_requests.update_gates_of(prefixes, now)
 
     def answer_abort_comments(self, now: datetime) -> Report | None:
-        """Carry out `/rollout abort` comments in urgent passes. Return the last report, with all commits."""
+        """Carry out comments with an abort or a rollback. Return the last report, with all commits."""
         if self.pipeline.forge is None:
             return None
         refs = self.output.refs(self._output_ref)
@@ -164,17 +188,65 @@ class PipelineRunner(OutageWatcher):
         """Carry out commands, with a full pass only if they need one."""
         return self._stop_rollouts(now, commands) or self._apply_to_cluster(self._reconcile(commands, now))
 
-    def _run_urgently(
-        self, now: datetime, commands: Commands, turn: int = 0, listed_refs: Mapping[str, str] | None = None
-    ) -> Report | None:
+    def _publish_due_stops(
+        self, now: datetime, metrics: MetricsObserver, stops: list[Report], refs: Mapping[str, str]
+    ) -> bool:
+        """Begin a pass with its stops, and append their reports to `stops`. Return whether there are any."""
         cache = self._read_pass_cache()
-        # Neither earlier environments nor dry runs hold back an abort.
+        if refs.get(self._output_ref) == cache.output_commit and cache.is_quiet_at(now):
+            return False
+        urgent = self._prepare_urgent_pass({}, cache, metrics, None)
+        # The full pass meets the same refusal, and still applies what users have merged.
+        with suppress(*_CANNOT_PUSH):
+            for report in self._run_stages(urgent, now, refs):
+                if report.commits:
+                    stops.append(_only_changes(report))
+        return bool(stops)
+
+    def _run_urgently(
+        self, now: datetime, commands: Commands, turn: int | None = None, *, measures: bool = True
+    ) -> Report | None:
+        timeout = min(self.settings.timeout, _COMMAND_QUERY_SECONDS)
+        with (
+            open_metrics(self.pipeline.metrics, timeout) if commands else nullcontext(self.metrics) as client
+        ):
+            metrics = replace(self.build_metrics_observer(reads_rivals=not commands), metrics=client)
+            urgent = self._prepare_urgent_pass(
+                commands, self._read_pass_cache(), metrics, None if commands else turn
+            )
+            reports = list(self._run_stages(urgent, now, measures=measures))
+        return reduce(combine_reports, reports) if reports else None
+
+    def _prepare_urgent_pass(
+        self, commands: Commands, cache: PassCache, metrics: MetricsObserver, turn: int | None
+    ) -> UrgentPass:
+        # Neither earlier environments nor dry runs hold back a stop.
         reconciler = replace(
-            self._reconciler(self.output, commands, cache, EarlierEnvironments()), server_dry_run=None
+            self._reconciler(self.output, commands, cache, EarlierEnvironments()),
+            server_dry_run=None,
+            metrics_observer=metrics,
+            prober=self.prober.copy_finished() if self.prober and not commands else None,
         )
-        report = UrgentPass(reconciler, turn).reconcile(now, listed_refs)
-        if report is None:
-            return None
+        return UrgentPass(reconciler, turn)
+
+    def _run_stages(
+        self,
+        urgent: UrgentPass,
+        now: datetime,
+        refs: Mapping[str, str] | None = None,
+        *,
+        measures: bool = True,
+    ) -> Iterator[Report]:
+        """Yield the report of each push, which reaches the cluster before the next query is awaited."""
+        cache = urgent.reconciler.pass_cache
+        if report := urgent.publish_stops(now, refs):
+            yield self._deliver_stop(report, cache)
+        if measures and (report or not urgent.reconciler.commands):
+            for report in urgent.publish_measured(now):
+                yield self._deliver_stop(report, cache)
+
+    def _deliver_stop(self, report: Report, cache: PassCache) -> Report:
+        """Apply the folders that an urgent pass has changed, or ask the sync tool to."""
         folders = [f"{workload.key.namespace}/{workload.key.name}" for workload in report.workloads]
         folders += [
             folder for folder in self._changed_folders(report, "") if folder.endswith((OTHERS, SERVICES))
@@ -196,7 +268,12 @@ class PipelineRunner(OutageWatcher):
             self.cluster_observer.routers = sender.acknowledgements()
 
     def _reconcile(
-        self, commands: Commands, now: datetime, refs: RemoteRefs | None = None, urgent: Report | None = None
+        self,
+        commands: Commands,
+        now: datetime,
+        refs: RemoteRefs | None = None,
+        urgent: Report | None = None,
+        metrics: MetricsObserver | None = None,
     ) -> Report:
         """Plan every workload, and push the output branch and the gate branches."""
         refs = refs or self._list_refs()
@@ -215,7 +292,11 @@ class PipelineRunner(OutageWatcher):
                 cache.with_commits_only if router_is_ahead or had_outage else cache,
                 self.earlier_environments,
             )
-            report = replace(reconciler, urgent_report=urgent, prober=self.prober).reconcile(now, refs)
+            metrics = metrics or reconciler.metrics_observer
+            reconciler = replace(
+                reconciler, urgent_report=urgent, prober=self.prober, metrics_observer=metrics
+            )
+            report = reconciler.reconcile(now, refs)
             if had_outage:
                 self.outages.clear()
             if self.sync_requests is not None:
@@ -475,8 +556,10 @@ class PipelineRunner(OutageWatcher):
             read_record=RecordReader(self, self._other_clones).read,
         )
 
-    def _list_refs(self) -> RemoteRefs:
-        return self._reconciler(self.output, {}, PassCache(), self.earlier_environments).list_refs()
+    def _list_refs(self, before_source: Callable[[Mapping[str, str]], bool] | None = None) -> RemoteRefs:
+        return self._reconciler(self.output, {}, PassCache(), self.earlier_environments).list_refs(
+            before_source
+        )
 
     def _with_settings_problems(self, report: Report) -> Report:
         problems = (*report.problems, *(self.schemas.problems if self.schemas else ()))
@@ -552,30 +635,10 @@ def open_pipeline(settings: Settings, pipeline: Pipeline, *, plans: bool = True)
         yield runner
 
 
-def _only_changes(urgent: Report | None) -> Report | None:
+def _only_changes(urgent: Report) -> Report:
     """Drop the workloads for which an urgent pass committed nothing."""
-    return urgent and replace(
-        urgent, workloads=tuple(workload for workload in urgent.workloads if workload.change_summary)
-    )
-
-
-def add_earlier_writes(earlier: Report, report: Report) -> Report:
-    """Add the writes of a pass to the report of the next one, which has its workloads already."""
-    first, result = earlier.apply_result, report.apply_result
-    if first is not None and result is not None:
-        result = replace(
-            result,
-            written=(*first.written, *result.written),
-            removed=(*first.removed, *result.removed),
-            warnings=(*first.warnings, *result.warnings),
-        )
     return replace(
-        report,
-        commits=(*earlier.commits, *report.commits),
-        gate_branch_updates=earlier.gate_branch_updates + report.gate_branch_updates,
-        warnings=tuple(dict.fromkeys((*earlier.warnings, *report.warnings))),
-        failures=tuple(dict.fromkeys((*earlier.failures, *report.failures))),
-        apply_result=result,
+        urgent, workloads=tuple(workload for workload in urgent.workloads if workload.change_summary)
     )
 
 
