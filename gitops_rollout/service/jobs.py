@@ -152,7 +152,7 @@ class ServiceJobs:
             self.replicas.record_pass(shard_key(pipeline), time.monotonic(), failed=not can_work)
             if owned:
                 self.metrics.set_failures(name, self.board.failures.get(name, ()))
-            self.liveness.record_end(name)
+            self.liveness.record_end(name, time.monotonic())
             if name not in self.active_settings.pipelines:
                 self.forget(name)
 
@@ -305,7 +305,7 @@ class ServiceJobs:
         self.overdue_heads.pop(name, None)
         self.board.forget(name)
         self.metrics.forget(name)
-        self.liveness.finished_once.discard(name)
+        self.liveness.forget(name)
         self.loggers.by_pipeline.pop(name, None)
 
     def _count_failure(self, owned: bool, name: str, reason: str, seconds: float) -> None:

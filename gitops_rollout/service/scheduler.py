@@ -13,18 +13,17 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import UTC, datetime, timedelta
 
 from apscheduler.events import EVENT_JOB_EXECUTED
 from apscheduler.executors.pool import BasePoolExecutor
 from apscheduler.jobstores.base import JobLookupError
-from apscheduler.schedulers.background import BackgroundScheduler
 
 from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.service.jobs import ServiceJobs, shard_key
 from gitops_rollout.service.pipeline.connections import import_clients
 from gitops_rollout.service.sharding import RENEW_SECONDS
+from gitops_rollout.service.steady_scheduler import SteadyScheduler
 from gitops_rollout.service.trigger import Trigger
 from gitops_rollout.service.urgent_passes import UrgentPasses
 
@@ -68,7 +67,7 @@ class JobScheduler:
 
     jobs: ServiceJobs
     threads: ThreadPoolExecutor = field(default_factory=lambda: ThreadPoolExecutor(_MAX_THREADS))
-    scheduler: BackgroundScheduler = field(default_factory=lambda: BackgroundScheduler(timezone=UTC))
+    scheduler: SteadyScheduler = field(default_factory=SteadyScheduler)
     trigger: Trigger = field(init=False)
     urgent_passes: UrgentPasses = field(init=False)
 
@@ -94,6 +93,10 @@ class JobScheduler:
         settings = self.jobs.active_settings.settings
         import_clients(settings)
         timing = settings.interval, settings.jitter
+        longest_wait = max(settings.interval, MAX_BACKOFF_SECONDS) + settings.jitter
+        self.jobs.liveness.expect_passes(
+            self.jobs.active_settings.pipelines, 2 * longest_wait, time.monotonic()
+        )
         wanted, existing = self._wanted_jobs(settings), {job.id for job in self.scheduler.get_jobs()}
         for name in existing - wanted.keys() - {_LEASE_JOB}:
             self.scheduler.remove_job(name)
@@ -135,9 +138,10 @@ class JobScheduler:
             max_instances=1,
             coalesce=True,
             misfire_grace_time=None,
-            next_run_time=datetime.now(UTC),
+            next_run_time=None,
             replace_existing=True,
         )
+        self.scheduler.run_after(name, 0)
 
     def _on_job_finished(self, name: str) -> None:
         """After a job has run, back off if it keeps failing.
@@ -154,7 +158,7 @@ class JobScheduler:
         """Move the next run of a job to `seconds` from now."""
         # A reload may have removed the job.
         with suppress(JobLookupError):
-            self.scheduler.modify_job(name, next_run_time=datetime.now(UTC) + timedelta(seconds=seconds))
+            self.scheduler.run_after(name, seconds)
 
     def wake(self, name: str) -> None:
         """Run a pipeline's next pass as soon as possible, on this replica even if another one owns it."""

@@ -80,7 +80,7 @@ def test_a_pipeline_that_hangs_in_its_first_pass_does_not_hold_readiness():
     liveness = Liveness()
     health = HealthProbes(["hangs", "works"], StatusBoard(), liveness)
     assert health.answer_readyz(None).status_code == 503
-    liveness.record_end("works")
+    liveness.record_end("works", 0.0)
     assert health.answer_readyz(None).status_code == 200
 
 

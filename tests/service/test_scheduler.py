@@ -23,8 +23,8 @@ def test_a_request_just_as_a_pass_ends_starts_another(tmp_path, monkeypatch):
     settings = Settings(pipelines=(pipeline,), interval=3600, cache=str(tmp_path / "cache"))
     ended, dropped, record_end = Queue(), Event(), Liveness.record_end
 
-    def end_slowly(liveness, name):
-        record_end(liveness, name)
+    def end_slowly(liveness, name, now):
+        record_end(liveness, name, now)
         ended.put(name)
         dropped.wait(60)
 

@@ -163,7 +163,7 @@ class PrometheusClient:
         return self._endpoints[name]
 
     def _obey_retry_after(self, response: HttpResponse) -> None:
-        seconds = parse_retry_after(response.headers.get("Retry-After", ""))
+        seconds = parse_retry_after(response.headers.get("Retry-After", ""), response.headers.get("Date", ""))
         if response.status in (429, 503) and seconds:
             self._pauses.start(self._tenant, seconds)
             self._raise_if_paused()

@@ -7,6 +7,7 @@ import json
 import re
 import secrets
 import socket
+import time
 from collections.abc import Collection, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
@@ -22,9 +23,8 @@ GROUP = "gitops-rollout.io/replicas"
 """The label that has the same value on the Leases of all replicas that share work."""
 FAILING = "gitops-rollout.io/failing"
 """The annotation with the digests of the output branches that a replica cannot work on."""
-_NEVER = "1970-01-01T00:00:00Z"
-_ABANDONED_AFTER_SECONDS = 3600
-"""Seconds after its last renewal at which any replica may delete the Lease of a killed one."""
+_ABANDONED_AFTER_SECONDS = 120
+"""How long a Lease is seen unchanged before it is deleted. A replica that still lives creates it again."""
 
 
 def generate_replica_name() -> str:
@@ -42,6 +42,8 @@ class KubernetesLeases:
         """Load the connection settings without sending a request. `folder` holds the discovery cache."""
         self._server = Connection(settings, folder / "discovery.json", timeout_seconds)
         self._namespace, self._replica_name = settings.namespace, replica_name
+        self._first_seen: dict[str, dict[tuple[str, str], float]] = {}
+        """By group: when each Lease was first listed with its current renewal, on the monotonic clock."""
 
     def renew(self, group: str, lasts: int, failing: Collection[str] = ()) -> None:
         now = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}"
@@ -71,8 +73,8 @@ class KubernetesLeases:
                 namespace=self._namespace, label_selector=f"{GROUP}={group}", serialize=False
             )
             leases = [mapping(item) for item in sequence(mapping(json.loads(response.data)).get("items"))]
-            living = [lease for lease in leases if not self._delete_if_abandoned(lease)]
-            return {text(at(lease, "metadata", "name")): _describe(lease) for lease in living}
+            renewals = {text(at(lease, "metadata", "name")): _describe(lease) for lease in leases}
+            return self._delete_abandoned(group, renewals)
 
     def release(self) -> None:
         with api_errors(f"Leases in {self._namespace}"):
@@ -81,13 +83,17 @@ class KubernetesLeases:
     def close(self) -> None:
         self._server.close()
 
-    def _delete_if_abandoned(self, lease: Object) -> bool:
-        """Delete a long-abandoned Lease, and return whether it was one. The margin allows for clock skew."""
-        renewed = datetime.fromisoformat(text(at(lease, "spec", "renewTime")) or _NEVER)
-        old = (datetime.now(UTC) - renewed).total_seconds() > _ABANDONED_AFTER_SECONDS
-        if old:
-            self._remove(text(at(lease, "metadata", "name")))
-        return old
+    def _delete_abandoned(self, group: str, renewals: Mapping[str, str]) -> dict[str, str]:
+        """Return the other Leases. Their `renewTime` says nothing, because either clock may have been set."""
+        now, known = time.monotonic(), self._first_seen.get(group, {})
+        seen = self._first_seen[group] = {renewal: known.get(renewal, now) for renewal in renewals.items()}
+        living = {}
+        for (name, renewal), since in seen.items():
+            if now - since > _ABANDONED_AFTER_SECONDS:
+                self._remove(name)
+            else:
+                living[name] = renewal
+        return living
 
     def _remove(self, name: str) -> None:
         try:

@@ -81,7 +81,7 @@ def _gates_to_read(
     unchanged = []
     recent = most_recent(request for request, _ in gates)
     for request, gate in gates:
-        overdue = request.number in recent and time.time() - cache.last_read(request) > _REREAD_SECONDS
+        overdue = request.number in recent and abs(time.time() - cache.last_read(request)) > _REREAD_SECONDS
         if overdue or not cache.is_up_to_date(request):
             yield request, gate
         else:

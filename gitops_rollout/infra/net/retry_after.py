@@ -14,12 +14,16 @@ LONGEST_PAUSE = 3600
 """In seconds. Capped so that a faulty proxy cannot block the service's requests indefinitely."""
 
 
-def parse_retry_after(header: str) -> float | None:
-    """Return the seconds to wait, given as a number or as an HTTP date; None for anything else."""
+def parse_retry_after(header: str, date: str = "") -> float | None:
+    """Return the seconds to wait, given as a number or as an HTTP date; None for anything else.
+
+    A date counts from the response's `date`, if it has one, because our clock may differ from the server's.
+    """
     if (seconds := parse_natural(header.strip())) is not None:
         return float(seconds)
     try:
-        return max(0.0, (parsedate_to_datetime(header) - datetime.now(UTC)).total_seconds())
+        now = parsedate_to_datetime(date) if date else datetime.now(UTC)
+        return max(0.0, (parsedate_to_datetime(header) - now).total_seconds())
     except ValueError, TypeError, OverflowError:
         return None
 

@@ -1,7 +1,8 @@
 """The service's own Kubernetes liveness and readiness probes, /livez and /readyz.
 
-Both are judged by passes, the poll-and-reconcile runs of each pipeline. /livez fails if a pass hangs. /readyz
-fails only until the first pass has ended; later errors are listed in its body but leave the service ready.
+Both are judged by passes, the poll-and-reconcile runs of each pipeline. /livez fails if a pass hangs, or if
+none starts. /readyz fails only until the first pass has ended; later errors are listed in its body but leave
+the service ready.
 """
 
 import time
@@ -38,9 +39,14 @@ class HealthProbes:
         return [Route("/livez", self.answer_livez), Route("/readyz", self.answer_readyz)]
 
     def answer_livez(self, _request: Request) -> Response:
-        """Fail if a pass hangs. An unreachable remote does not count, because a restart would not help."""
-        hung = self.liveness.hung_pipelines(time.monotonic())
-        return PlainTextResponse(f"hangs: {', '.join(hung)}\n" if hung else "ok\n", 503 if hung else 200)
+        """Fail if a pass hangs or none starts. A restart would not help with an unreachable remote."""
+        now = time.monotonic()
+        faults = {
+            "hangs": self.liveness.hung_pipelines(now),
+            "no pass starts": self.liveness.stalled_pipelines(now),
+        }
+        lines = [f"{fault}: {', '.join(names)}\n" for fault, names in faults.items() if names]
+        return PlainTextResponse("".join(lines) or "ok\n", 503 if lines else 200)
 
     def answer_readyz(self, _request: Request) -> Response:
         """List the state of each pipeline, and answer 503 until at least one has finished a pass.

@@ -54,7 +54,10 @@ class HttpReceiver:
         if self._settings.form is NotificationFormat.SLACK:
             PAUSES.start(url, _SLACK_SECONDS)
         if not 200 <= response.status < 300:
-            PAUSES.start(url, parse_retry_after(response.headers.get("Retry-After", "")) or 0)
+            pause = parse_retry_after(
+                response.headers.get("Retry-After", ""), response.headers.get("Date", "")
+            )
+            PAUSES.start(url, pause or 0)
             raise ReceiverUnavailable(f"{self._settings.name}: it answers with {response.status}")
 
     def close(self) -> None:

@@ -5,11 +5,13 @@ import os
 import time
 from contextlib import ExitStack, closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.settings.integrations import ClusterSettings
+from gitops_rollout.cluster.client import leases as leases_module
 from gitops_rollout.cluster.client.leases import KubernetesLeases
 from gitops_rollout.cluster.client.shared_state import ConfigMapStore
 from gitops_rollout.service.sharding import LEASE_SECONDS, RENEW_SECONDS, ReplicaMembership
@@ -64,6 +66,27 @@ def test_survivors_take_over_from_a_lost_replica_with_the_shipped_roles(
             with closing(ConfigMapStore(settings, "told-team", tmp_path, 30)) as note:
                 assert note.read() == expected
                 note.keep({"chat": "Stable"})
+
+
+def test_a_lease_is_abandoned_when_it_stops_changing_whatever_time_it_states(server, tmp_path, monkeypatch):
+    (tmp_path / "kubeconfig").write_text(json.dumps(server.kubeconfig()), encoding="utf-8")
+    settings = ClusterSettings(context="test", kubeconfig=str(tmp_path / "kubeconfig"), namespace="default")
+    clock = SimpleNamespace(passed=0)
+    monkeypatch.setattr(leases_module, "time", SimpleNamespace(monotonic=lambda: clock.passed))
+
+    def renew(name, year):
+        spec = {"renewTime": f"{year}-01-01T00:00:00.{clock.passed:06}Z"}
+        metadata = {"name": name, "namespace": "default", "labels": {leases_module.GROUP: "clocks"}}
+        lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
+        assert server.apply(lease, "leases").status in (200, 201)
+
+    renew("killed-and-ahead", 2999)
+    listed = []
+    with closing(KubernetesLeases(settings, "me", tmp_path, 30)) as leases:
+        for clock.passed in (0, 100, 200, 201):
+            renew("alive-and-behind", 2001)
+            listed.append(len(leases.listed("clocks")))
+        assert (listed, [*leases.listed("clocks")]) == ([2, 2, 1, 1], ["alive-and-behind"])
 
 
 class FailingLeases:

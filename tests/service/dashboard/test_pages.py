@@ -143,7 +143,7 @@ def test_event_stream_announces_a_change(page: DashboardServer) -> None:
 
 def test_service_becomes_ready_after_a_pass(page: DashboardServer) -> None:
     assert (page("/livez").status, page("/readyz").status) == (200, 503)
-    page.liveness.record_end("default")
+    page.liveness.record_end("default", 0.0)
     assert page("/readyz").status == 200
 
 

@@ -75,5 +75,5 @@ def test_pass_that_runs_too_long_is_reported_as_hung() -> None:
         [],
         ["default"],
     )
-    liveness.record_end("default")
+    liveness.record_end("default", 0.0)
     assert liveness.hung_pipelines(HUNG_AFTER_SECONDS + 1) == []

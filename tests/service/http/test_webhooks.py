@@ -172,7 +172,7 @@ def test_requests_during_a_pass_queue_one_follow_up_pass() -> None:
     liveness.record_start("a", 0.0)
     trigger.request_pass("a")
     trigger.request_pass("a")
-    liveness.record_end("a")
+    liveness.record_end("a", 0.0)
     trigger.pass_finished("a")
     trigger.pass_finished("a")
     assert calls == [("a", 0.0), ("a", FOLLOW_UP_SECONDS)]
