@@ -29,6 +29,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.deleted_pods import DeletedPods
 from gitops_rollout.checks.probe.prober import Prober
 from gitops_rollout.infra.cache.private_folder import private_folder
+from gitops_rollout.infra.git.transport import limit_timeouts
 from gitops_rollout.infra.net.tracing import span
 from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
 from gitops_rollout.reconcile.report.pass_log import PassLoggers
@@ -40,6 +41,8 @@ from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.liveness import Liveness
 from gitops_rollout.service.metrics.parking import ParkingMonitor
 from gitops_rollout.service.metrics.store import MetricsStore
+from gitops_rollout.service.notifications.messages import StopNotification
+from gitops_rollout.service.notifications.stop_outbox import LOG, StopOutbox, receiver_reader
 from gitops_rollout.service.outages import OutageMonitor
 from gitops_rollout.service.pipeline.borrowed_cache import borrow_cache
 from gitops_rollout.service.pipeline.connections import cache_folder, pipeline_cache_folder
@@ -53,6 +56,8 @@ if TYPE_CHECKING:
     from gitops_rollout.service.notifications.notifier import DeliveryRecord
 
 log = logging.getLogger("gitops_rollout")
+_OUTBOX_SECONDS = 10
+"""The timeout of each request for a pipeline's stops. The next pass waits for them."""
 
 
 def shard_key(pipeline: Pipeline) -> str:
@@ -100,6 +105,8 @@ class ServiceJobs:
     outage_logs: dict[str, OutageLog] = field(default_factory=dict)
     deleted_pods: dict[str, DeletedPods] = field(default_factory=dict, kw_only=True)
     """By pipeline name."""
+    outboxes: dict[str, StopOutbox] = field(default_factory=dict, kw_only=True)
+    """By pipeline name."""
     overdue_heads: dict[str, str] = field(default_factory=dict)
     """Pipeline of another replica → the output commit on which the last preview found a rollback due."""
 
@@ -126,6 +133,7 @@ class ServiceJobs:
             with (
                 span("pass" if owned else "look", pipeline=name),
                 open_pipeline(self.active_settings.settings, pipeline) as runner,
+                self._reporting_stops(runner),
             ):
                 runner.outage_log = self._outage_log(pipeline)
                 if owned:
@@ -155,6 +163,38 @@ class ServiceJobs:
             self.liveness.record_end(name, time.monotonic())
             if name not in self.active_settings.pipelines:
                 self.forget(name)
+
+    @contextmanager
+    def _reporting_stops(self, runner: PipelineRunner) -> Iterator[None]:
+        """Collect the stops after a pass, however it ends."""
+        try:
+            yield
+        finally:
+            self._collect_stops(runner)
+
+    def _collect_stops(self, runner: PipelineRunner) -> None:
+        """Log the new stops on the output branch, and queue them for this replica's receivers."""
+        pipeline, receivers = runner.pipeline, self.active_settings.settings.notify
+        outbox = self.outboxes.get(pipeline.name)
+        if outbox is None or outbox.settings != pipeline.output:
+            outbox = self.outboxes[pipeline.name] = StopOutbox(pipeline.output)
+        readers = [
+            receiver_reader(each.name) for each in receivers if self.replicas.owns(f"notify {each.name}")
+        ]
+        readers += [LOG] if self.replicas.owns(shard_key(pipeline)) else []
+        # A pass and an urgent one may end together, and the next one catches up.
+        if not outbox.lock.acquire(blocking=False):
+            return
+        try:
+            with limit_timeouts(_OUTBOX_SECONDS):
+                outbox.update(runner.output, runner.known_head, readers, datetime.now(UTC))
+        except RolloutError as error:  # passes report the errors of this repository
+            log.debug("%s: its stops cannot be read: %s", pipeline.name, error)
+        finally:
+            for recorded in outbox.take(LOG):
+                logger = self.loggers.for_pipeline(pipeline.name)
+                logger.log_stop(recorded.stop.summary, str(recorded.key), recorded.commit.commit)
+            outbox.lock.release()
 
     def _outage_log(self, pipeline: Pipeline) -> OutageLog:
         path = pipeline_cache_folder(self.active_settings.settings, pipeline) / FILE_NAME
@@ -256,6 +296,7 @@ class ServiceJobs:
                 runner.prober = self.probers.get(name)
                 if source is StopSource.CLUSTER:
                     self._stop_or_watch(runner, turn)
+                    self._collect_stops(runner)
                 elif source is StopSource.METRICS:
                     self._record_urgent_pass(pipeline, runner.run_urgent_pass(datetime.now(UTC), {}, turn))
                 else:
@@ -303,6 +344,7 @@ class ServiceJobs:
         self.outage_logs.pop(name, None)
         self.deleted_pods.pop(name, None)
         self.overdue_heads.pop(name, None)
+        self.outboxes.pop(name, None)
         self.board.forget(name)
         self.metrics.forget(name)
         self.liveness.forget(name)
@@ -414,21 +456,25 @@ class ServiceJobs:
     def _deliver(self, receiver_settings: NotifySettings) -> None:
         # Imported lazily: the HTTP client is slow to load.
         from gitops_rollout.service.notifications.http_receiver import HttpReceiver  # noqa: PLC0415
-        from gitops_rollout.service.notifications.notifier import Notifier  # noqa: PLC0415
+        from gitops_rollout.service.notifications.notifier import Notifier, send_stops  # noqa: PLC0415
 
         settings, pipelines = self.active_settings.settings, tuple(self.active_settings.pipelines)
         # Read before the board, so that the board is complete for every pipeline that is not pending.
         pending = self.liveness.awaiting_first_pass(pipelines)
         rows, current = self.board.sorted_rows(), self.board.current_failures()
         failures = {name: current.get(name, ()) for name in pipelines if name not in pending}
+        stops = (
+            StopNotification(pipeline, recorded)
+            for pipeline, outbox in tuple(self.outboxes.items())
+            for recorded in outbox.take(receiver_reader(receiver_settings.name))
+        )
         try:
-            with (
-                closing(HttpReceiver(receiver_settings, settings.timeout)) as receiver,
-                _open_delivery_record(settings, receiver_settings.name) as delivery_record,
-            ):
-                Notifier(receiver, receiver_settings.form, delivery_record).notify(
-                    rows, datetime.now(UTC), failures, pending
-                )
+            with closing(HttpReceiver(receiver_settings, settings.timeout)) as receiver:
+                send_stops(receiver, receiver_settings.form, stops, datetime.now(UTC))
+                with _open_delivery_record(settings, receiver_settings.name) as delivery_record:
+                    Notifier(receiver, receiver_settings.form, delivery_record).notify(
+                        rows, datetime.now(UTC), failures, pending
+                    )
         except OSError as error:
             raise CloneDamaged(f"cannot record the sent notifications: {error.strerror}") from None
 

@@ -64,6 +64,9 @@ class PassLogger:
                 self._log(logging.INFO, f"resolved: {message}", workload)
         self.logged_problems = lines
 
+    def log_stop(self, summary: str, workload: str, commit: str) -> None:
+        self._log(logging.WARNING, summary, workload, commit)
+
     def log_due_rollbacks(self, report: Report) -> None:
         """Log the result of a watch, which stands in for a pass that failed."""
         self.logged_problems |= self._log_new_problems(report)

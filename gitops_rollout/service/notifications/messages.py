@@ -6,8 +6,8 @@ notification is due when the stamp differs from the one last sent to the receive
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from datetime import datetime
+from dataclasses import asdict, dataclass
+from datetime import UTC, datetime
 from urllib.parse import quote
 
 from gitops_rollout.api.failures import Component, Failure
@@ -19,6 +19,8 @@ from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED
 from gitops_rollout.reconcile.report.reasons import Health, Trait, reasons_with
 from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_next_action, list_commands
+from gitops_rollout.service.history.stops import RecordedStop
+from gitops_rollout.workloads.registry import kind_named
 
 SentStamps = Mapping[str, str]
 """The last stamp sent to a receiver, by `Row.place` or `failure_key`."""
@@ -124,7 +126,52 @@ class FailureNotification:
         }
 
 
-Message = RolloutNotification | FailureNotification
+@dataclass(frozen=True, slots=True)
+class StopNotification:
+    """A notification of an abort or a rollback. The workload may have moved on since."""
+
+    pipeline: str
+    recorded: RecordedStop
+
+    @property
+    def id(self) -> str:
+        return _digest(f"{self.pipeline} {self.recorded.key} {self.recorded.commit.commit}")
+
+    @property
+    def headline(self) -> str:
+        key = self.recorded.key
+        return f"{key.namespace}/{key.name} in pipeline {self.pipeline}: {self.recorded.stop.summary}"
+
+    @property
+    def detail_lines(self) -> tuple[str, ...]:
+        return (f"Recorded: {self._recorded_at}, in commit {self.recorded.commit.commit[:10]}",)
+
+    @property
+    def event_attributes(self) -> Object:
+        """Return the CloudEvents attributes that depend on the kind of message."""
+        key = self.recorded.key
+        kind = known.short if (known := kind_named(key.kind)) else key.kind
+        return {
+            "source": f"/gitops-rollout/{quote(self.pipeline)}",
+            "type": "io.gitops-rollout.rollout.stopped",
+            "subject": f"{self.pipeline}/{key.namespace}/{kind}/{key.name}",
+            "data": {
+                "pipeline": self.pipeline,
+                "kind": kind,
+                "namespace": key.namespace,
+                "name": key.name,
+                **asdict(self.recorded.stop),
+                "commit": self.recorded.commit.commit,
+                "at": self._recorded_at,
+            },
+        }
+
+    @property
+    def _recorded_at(self) -> str:
+        return format_timestamp(datetime.fromtimestamp(self.recorded.commit.committed, UTC))
+
+
+Message = RolloutNotification | FailureNotification | StopNotification
 
 
 def failure_key(pipeline: str, component: Component) -> str:

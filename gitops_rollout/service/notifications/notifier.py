@@ -7,7 +7,7 @@ The record holds a stamp, a short summary of the state last reported, for each r
 component of a pipeline.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from itertools import islice
@@ -22,6 +22,7 @@ from gitops_rollout.service.notifications.messages import (
     CONTENT_TYPES,
     Message,
     SentStamps,
+    StopNotification,
     encode_message,
     failure_key,
     failure_notifications,
@@ -97,14 +98,25 @@ class Notifier:
             self.delivery_record.keep(sent)
         limit = _SLACK_BATCH if self.message_format is NotificationFormat.SLACK else None
         for key, stamp, message in islice(_unsent(sent, rows, failures or {}), limit):
-            self.receiver.send(
-                message.id,
-                encode_message(self.message_format, message, now),
-                CONTENT_TYPES[self.message_format],
-                now,
-            )
+            _send(self.receiver, self.message_format, message, now)
             sent[key] = stamp
             self.delivery_record.keep(sent)
+
+
+def send_stops(
+    receiver: Recipient, message_format: NotificationFormat, stops: Iterable[StopNotification], now: datetime
+) -> None:
+    """Send one round's stops. They need no delivery record, because their outbox has its own."""
+    for count, message in enumerate(stops):
+        if message_format is NotificationFormat.SLACK and count == _SLACK_BATCH:
+            return
+        _send(receiver, message_format, message, now)
+
+
+def _send(receiver: Recipient, message_format: NotificationFormat, message: Message, now: datetime) -> None:
+    receiver.send(
+        message.id, encode_message(message_format, message, now), CONTENT_TYPES[message_format], now
+    )
 
 
 def _with_baseline(
