@@ -225,6 +225,15 @@ def test_a_candidate_that_fails_most_requests_is_not_capacity():
     assert stage.split == (4, 4, 0)
 
 
+def test_checks_that_answer_after_an_abort_still_take_all_traffic_from_a_failing_candidate():
+    stage = offered(SURGE_ONE).until(1, 4, 100).run_command(Command.ABORT)
+    assert stage.split == (4, 4, 75)
+    failed = Finding(Answer.NO, fails_most_requests=True)
+    stage.observation = Observation(findings={Fact(FactType.PASSED, "errors"): failed})
+    stage.run_pass()
+    assert stage.split == (4, 4, 0)
+
+
 def test_force_hurries_an_abort():
     stage = offered(SURGE_ONE).until(1, 4, 100).run_command(Command.ABORT)
     assert stage.run_command(Command.ABORT).split == (4, 4, 75)
