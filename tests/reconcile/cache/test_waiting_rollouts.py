@@ -322,6 +322,8 @@ def test_the_presets_of_a_reused_plan_send_the_same_queries_side_by_side(waiting
         both_in_flight.wait()
         return ()
 
+    waiting.commit({"specs/other.yaml": serving("other", policy="steps")})  # an offer would ask for metrics
+    converge(waiting)
     waiting.metrics = SimpleNamespace(at=answer)
     checks = "{preset: ttft, max: 1s, engine: vllm}, {preset: itl, max: 1s, engine: vllm}"
     set_policy(waiting, f"soak: 20m, checks: [{checks}]")
@@ -411,7 +413,7 @@ def try_command(world, command):
 def test_every_pass_of_a_random_history_equals_one_without_a_cache(original, tmp_path_factory, history):
     world = copy_of(original, tmp_path_factory.mktemp("history"))
     # An urgent pass makes a commit of its own, which a preview does not.
-    with patch.object(UrgentPass, "reconcile", return_value=None):
+    with patch.object(UrgentPass, "_attempt", return_value=None):
         for event, minutes in history:
             EVENTS[event](world)
             for _ in range(3):

@@ -6,6 +6,7 @@ from dataclasses import replace
 from unittest.mock import patch
 
 from gitops_rollout.reconcile.reconciler import Reconciler
+from tests import gitrepo
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.world import key
 
@@ -14,6 +15,7 @@ def poll(world, command=None):
     """Run a pass, check that one without a cache decides the same, and return it with what it planned."""
     with world.open() as runner:
         expected = runner.preview(world.now, {world.workload: command} if command else None)
+        expected_trees = [runner.output.info(commit).tree for commit in expected.commits]
     with patch.object(
         Reconciler, "plan_workload", autospec=True, side_effect=Reconciler.plan_workload
     ) as spy:
@@ -22,7 +24,9 @@ def poll(world, command=None):
     reported = {workload.key for workload in report.workloads}
     assert all(other.is_skippable or report.idle for other in expected.workloads if other.key not in reported)
     assert report.workloads == tuple(other for other in expected.workloads if other.key in reported)
-    assert (report.commits, report.gate_branch_updates) == (expected.commits, expected.gate_branch_updates)
+    # A stop is pushed without the source, so its message lacks the source's author.
+    trees = [gitrepo.git(world.output, "rev-parse", f"{commit}^{{tree}}") for commit in report.commits]
+    assert (trees, report.gate_branch_updates) == (expected_trees, expected.gate_branch_updates)
     if len(reported) == len(expected.workloads):
         assert report.warnings == expected.warnings
         # Only a real pass records since when a failure lasts.

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 import yaml
 
 from gitops_rollout.api.errors import ClusterUnavailable
-from gitops_rollout.api.settings.integrations import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings, MetricsSettings
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from tests import gitrepo
 from tests.reconcile.support.world import World, unwrapped
@@ -95,7 +95,8 @@ class ObservedWorld(World):
     def open(self, around=unwrapped):
         with super().open(around) as runner:
             runner.cluster_observer.connect = lambda: BatchedCluster(self.cluster)
-            yield replace(runner, metrics=self.metrics)
+            named = MetricsSettings(url="http://127.0.0.1:1") if self.metrics else runner.pipeline.metrics
+            yield replace(runner, metrics=self.metrics, pipeline=replace(runner.pipeline, metrics=named))
 
     def sync(self):
         paths = [
