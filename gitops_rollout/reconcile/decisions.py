@@ -133,8 +133,12 @@ def _plan_warnings(
     snapshot: Snapshot, location: WorkloadLocation, rendered: RenderedPlan
 ) -> Iterator[Problem]:
     yield from warn_of_renames(snapshot.source, [(location.kind, rendered)])
-    # Skip a policy warning that the plan already reports as a note. The warning may add a prefix to it.
-    note_messages = tuple(note.message for note in rendered.plan.notes)
-    for warning in snapshot.desired_state.policy_warnings(rendered.key):
+    yield from list_policy_warnings(snapshot, rendered.key, rendered.plan.notes)
+
+
+def list_policy_warnings(snapshot: Snapshot, key: WorkloadKey, notes: Iterable[Problem]) -> Iterator[Problem]:
+    """Skip a warning that the plan already reports as a note. The warning may add a prefix to it."""
+    note_messages = tuple(note.message for note in notes)
+    for warning in snapshot.desired_state.policy_warnings(key):
         if not warning.message.endswith(note_messages):
             yield warning

@@ -12,7 +12,7 @@ from datetime import datetime
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.listing import read_output
-from gitops_rollout.reconcile.decisions import CarriedOver, PassDecisions
+from gitops_rollout.reconcile.decisions import CarriedOver, PassDecisions, list_policy_warnings
 from gitops_rollout.reconcile.pass_cache import PassCache
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot
@@ -97,7 +97,9 @@ class DecisionReuse:
         output = snapshot.output
         then = read_output(output.repository, self.urgent_report.output_commit, output.root)
         return {
-            report.key: WaitingRollout(report, (), ())
+            report.key: WaitingRollout(
+                report, tuple(list_policy_warnings(snapshot, report.key, report.notes)), ()
+            )
             for report in self.urgent_report.workloads
             if then.tree(report.key) == output.tree(report.key)
         }

@@ -31,7 +31,6 @@ from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_m
 from gitops_rollout.output.listing import Output, read_output, read_workload_kind
 from gitops_rollout.output.own_commits import PARTIAL_TRAILER, OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.rollout_file import NAME
@@ -84,6 +83,7 @@ class UrgentPass:
     None means that a full pass follows. That one reuses the checks' results, and ends the drains.
     """
     _deferred: DeferredQueries = field(default_factory=DeferredQueries, init=False)
+    _aborted: set[WorkloadKey] = field(default_factory=set, init=False)
 
     def publish_stops(self, now: datetime, listed_refs: Mapping[str, str] | None = None) -> Report | None:
         """Report the workloads that it took on; None if there are none, or if only a full pass can help.
@@ -107,6 +107,8 @@ class UrgentPass:
                 lambda: self._attempt(reconciler, listed.pop() if listed else self._list_refs(), now)
             )
         for workload in report.workloads if report else ():
+            if workload.state and workload.state.offered is None:
+                self._aborted.add(workload.key)
             if workload.state and not _depends_on_checks(
                 workload.state, has_command=bool(reconciler.commands)
             ):
@@ -122,7 +124,8 @@ class UrgentPass:
                 yield report
 
         for key, results in reconciler.metrics_observer.stream_results(self._deferred.checks):
-            if any(finding.answer is Answer.NO or finding.has_timed_out for finding in results.values()):
+            is_failing = key in self._aborted and any(each.fails_most_requests for each in results.values())
+            if is_failing or self._deferred.checks[key].may_reject(results):
                 yield from publish([key])
         if self.turn is not None and self._deferred.drains:
             yield from publish(sorted(self._deferred.drains))

@@ -85,6 +85,12 @@ class StepChecks:
     def at(self, now: datetime) -> StepChecks:
         return replace(self, soak=replace(self.soak, now=int(now.timestamp())))
 
+    def may_reject(self, results: Mapping[Fact, Finding]) -> bool:
+        """Return whether a check with `onFailure: Rollback` has failed or timed out."""
+        fatal = (check for check in self.soak.checks if check.on_failure is OnFailure.ROLLBACK)
+        findings = (results[Fact(FactType.PASSED, check.name)] for check in fatal)
+        return any(finding.answer is Answer.NO or finding.has_timed_out for finding in findings)
+
 
 @dataclass(slots=True)
 class DeferredQueries:
