@@ -252,6 +252,8 @@ class Graph:
     """The components whose replica counts are omitted because a scaling adapter owns them."""
     keepsCount: bool = False  # noqa: N815
     """Whether the accepted count stays published on this object, because no autoscaler owns it yet."""
+    isCapped: bool = False  # noqa: N815
+    """Whether `replicas` is also its autoscaler's maximum, because the steps need the room."""
     omittedLabels: tuple[str, ...] = ()  # noqa: N815
     """The labels that its pod templates are published without, so that the controller sets them.
 
@@ -565,6 +567,8 @@ class State:
     """Stable's unready replicas that its controller takes for ready, if they limit the due gate."""
     vetoes: tuple[Veto, ...] = ()
     """The changes that people have aborted or rolled back, oldest first."""
+    failures: tuple[Veto, ...] = ()
+    """The changes that were rolled back automatically, and that the source has moved on from."""
     vetoedOffer: VetoedOffer | None = None  # noqa: N815
     """Set while a veto, here or in another pipeline, lets only a person start the offered revision."""
     unplacedStable: dict[str, int] = field(default_factory=dict)  # noqa: N815
