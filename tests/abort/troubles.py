@@ -9,6 +9,7 @@ from tests.cluster.conftest import stage_example
 from tests.cluster.support.first_step import NEW, OLD
 from tests.prepared import committed_once
 from tests.reconcile.support.specs import policy, serving
+from tests.servers.api_server import wait_until
 from tests.servers.kthena import MERGE
 
 SYSTEMS = ("prometheus", "source", "forge", "receiver")
@@ -65,7 +66,7 @@ def start_soak(server, folder, check="{preset: errors, warmup: 0s, onFailure: Ro
     stage.change(OLD, NEW)
     stage.until("WaitingForGate", merges=0)
     stage.merge()
-    stage.until("Soaking", merges=0)
+    wait_until(lambda: stage.turn() and state_of(stage).get("health", {}).get("readyPods"))
     return stage
 
 
