@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
-from threading import Event, Thread
+from threading import Event, Lock, Thread
 from typing import Protocol
 
 from gitops_rollout.api.errors import RolloutError
@@ -168,26 +168,39 @@ class ClusterWatch:
 
 @dataclass
 class ClusterWatches:
-    """The `ClusterWatch` of each pipeline that observes a cluster, created after its first pass."""
+    """The `ClusterWatch` of each pipeline that observes a cluster."""
 
     request_pass: Callable[[str], None] = lambda _name: None
     """Requests a pass. It does nothing until the scheduler replaces it."""
     _by_pipeline: dict[str, tuple[Pipeline, ClusterWatch]] = field(default_factory=dict)
+    _lock: Lock = field(default_factory=Lock)
 
     def update_after_pass(self, settings: Settings, pipeline: Pipeline, report: Report) -> None:
         """Update a pipeline's watch after a pass, creating or replacing it if necessary."""
         if not pipeline.observes:
             self.forget(pipeline.name)
             return
-        watched_pipeline, watch = self._by_pipeline.get(pipeline.name, (None, None))
-        if watch is None or watched_pipeline != pipeline:
-            self.forget(pipeline.name)  # any existing watch uses outdated settings
-            recorder = _FailedPodRecorder(open_failed_pods(settings, pipeline))
-            connect = partial(open_watch, settings, pipeline, recorder.record)
-            watch = ClusterWatch(pipeline.name, connect, self.request_pass, recorder=recorder)
-            self._by_pipeline[pipeline.name] = pipeline, watch
-            watch.start()
+        with self._lock:
+            watched_pipeline, watch = self._by_pipeline.get(pipeline.name, (None, None))
+            if watch is None or watched_pipeline != pipeline:
+                self.forget(pipeline.name)  # any existing watch uses outdated settings
+                watch = self._start(settings, pipeline)
         watch.update_after_pass(report)
+
+    def start_early(self, settings: Settings, pipeline: Pipeline, has_rollout: Callable[[], bool]) -> None:
+        """Watch a pipeline's rollouts while its first pass still runs, because that may hang for long."""
+        if pipeline.observes and pipeline.name not in self._by_pipeline and has_rollout():
+            with self._lock:
+                if pipeline.name not in self._by_pipeline:
+                    self._start(settings, pipeline).waiting_for_cluster.set()
+
+    def _start(self, settings: Settings, pipeline: Pipeline) -> ClusterWatch:
+        recorder = _FailedPodRecorder(open_failed_pods(settings, pipeline))
+        connect = partial(open_watch, settings, pipeline, recorder.record)
+        watch = ClusterWatch(pipeline.name, connect, self.request_pass, recorder=recorder)
+        self._by_pipeline[pipeline.name] = pipeline, watch
+        watch.start()
+        return watch
 
     def forget(self, name: str) -> None:
         """Stop and drop the watch of a pipeline, if it has one."""

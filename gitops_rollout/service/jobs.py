@@ -307,6 +307,7 @@ class ServiceJobs:
             log.exception("%s: unexpected error; please report it", name)
 
     def _stop_or_watch(self, runner: PipelineRunner, turn: int) -> None:
+        self.watches.start_early(self.active_settings.settings, runner.pipeline, runner.knows_of_rollout)
         try:
             runner.check_output()
             report = runner.run_urgent_pass(datetime.now(UTC), {}, turn, measures=False)

@@ -123,12 +123,18 @@ def test_once_rolls_back_a_crash_first(server, tmp_path, system, mode):
 
 @each_trouble
 @each_system
-def test_the_service_rolls_back_a_crash_that_begins_during_a_read(server, tmp_path, system, mode):
-    stage = start_soak(server, tmp_path)
+def test_the_service_rolls_back_a_crash_that_begins_during_a_read(
+    server, tmp_path, monkeypatch, system, mode
+):
+    stage, looks, look = start_soak(server, tmp_path), [], ServiceJobs._stop_or_watch
+    monkeypatch.setattr(ServiceJobs, "_stop_or_watch", lambda *given: looks.append(look(*given)))
     with serve_troubled(mode) as troubled:
         depend_on(stage.settings, system, troubled.url, tmp_path)
         # A check without a Prometheus is a failure, so a receiver has something to be sent.
-        settings = read_settings(stage.settings | {"interval": "1s", "jitter": "0s"})
+        settings = read_settings(
+            stage.settings
+            | {"interval": "1h" if mode == HANGS and system != "receiver" else "1s", "jitter": "0s"}
+        )
         service = JobScheduler(ServiceJobs(ActiveSettings(settings)))
         service.sync_jobs()
         service.scheduler.start()
@@ -136,6 +142,8 @@ def test_the_service_rolls_back_a_crash_that_begins_during_a_read(server, tmp_pa
             with closing(service):
                 try:
                     wait_until(lambda: troubled.witnessed)
+                    if mode == HANGS and system != "receiver":
+                        wait_until(lambda: looks)  # after this look, only a watch can show the crash
                     crash_candidate(stage)
                     wait_until(lambda: has_failed(stage))
                 finally:

@@ -55,7 +55,7 @@ from gitops_rollout.reconcile.report.failures import failures_of
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.report.status_formatter import with_open_gates_only
 from gitops_rollout.reconcile.snapshot import RemoteRefs
-from gitops_rollout.reconcile.urgent import UrgentPass, stops_rollouts
+from gitops_rollout.reconcile.urgent import UrgentPass, has_rollout, stops_rollouts
 from gitops_rollout.router.client.policy_sender import PolicySender
 from gitops_rollout.service.pipeline.connections import (
     open_metrics,
@@ -143,6 +143,11 @@ class PipelineRunner(OutageWatcher):
         refs = self.output.refs(self._output_ref, GATE_REF_PATTERN)
         self._publish_due_stops(now, self.build_metrics_observer(), stops, refs)
         return reduce(combine_reports, stops) if stops else None
+
+    def knows_of_rollout(self) -> bool:
+        """Return whether any workload has a rollout in the last known commit of the output."""
+        output = read_output(self.output, self.known_head or None, self.pipeline.output.root)
+        return any(has_rollout(output, *folder) for folder in output.workload_trees)
 
     def check_output(self) -> None:
         """Raise the error of the output's server, unless it answers within ten seconds."""
