@@ -174,7 +174,7 @@ class UrgentPass:
             if isinstance(decision, WorkloadReport):
                 if commands:
                     return None
-            elif commands and _needs_source(commands[key], decision.previous_state):
+            elif commands and _needs_source(commands[key], decision):
                 return None
             elif commands or self._may_publish(decision, is_measured=bool(measured)):
                 decision = self._with_exact_config_warning(output, decision)
@@ -326,9 +326,19 @@ def withdraws_candidate(before: State | None, after: State) -> bool:
     return after.offered is None or (after.published.weight or 0) < (before.published.weight or 0)
 
 
-def _needs_source(command: Command, state: State | None) -> bool:
-    """A workload that is being deleted rolls back only if its spec has returned to the source."""
-    return command.kind is CommandKind.ROLLBACK and state is not None and state.withdraw is not None
+def _needs_source(command: Command, planned: RenderedPlan) -> bool:
+    """Return whether the source decides a rollback.
+
+    A workload that is being deleted rolls back only if its spec has returned. And only the source's history
+    tells whether a rejected revision is older than stable.
+    """
+    before = planned.previous_state
+    if command.kind is not CommandKind.ROLLBACK or before is None:
+        return False
+    target = planned.plan.history.find_named(command.revision) if command.revision.strip() else None
+    if target is None or target.id in (before.stable, *before.stables):
+        return before.withdraw is not None
+    return before.withdraw is not None or before.veto_of(target.id) is not None
 
 
 def _advances_rollback(before: State | None, after: State) -> bool:
