@@ -20,7 +20,7 @@ from datetime import datetime
 
 from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
 from gitops_rollout.api.documents.published_manifest import read_object
-from gitops_rollout.api.errors import RolloutError
+from gitops_rollout.api.errors import RemoteUnavailable, RolloutError
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.observer import DeferredQueries
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
@@ -44,7 +44,7 @@ from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate
 from gitops_rollout.reconcile.reconciler import Reconciler, is_descendant, retry_lost_races
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
-from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot
 from gitops_rollout.source.config_maps import classify_config_map, config_map_key
 from gitops_rollout.source.parsed_source import unreachable_source
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED, warn_of_config_maps
@@ -56,6 +56,8 @@ _SOURCE_GRACE = 0.75
 """The seconds for which a command waits for the source's head, once the output has answered."""
 _SOURCE_SECONDS = 2
 """The timeout of that request."""
+_FETCH_SECONDS = 10
+"""The timeout for fetching a source that has just answered."""
 _HAS_CANDIDATE, _HAS_OFFER = (
     re.compile(rb"(?m)^  %b: (?!null$)" % key) for key in (b"candidate", b"offered")
 )
@@ -171,6 +173,9 @@ class UrgentPass:
         for key in keys:
             location = WorkloadLocation(output.repository, output.root, key, snapshot.workload_kinds[key])
             decision = reconciler.plan_workload(snapshot, location, now)
+            if commands and _starts_pods_behind_route(decision) and (head := commands[key].source_head):
+                with suppress(RemoteUnavailable), limit_timeouts(_FETCH_SECONDS):
+                    decision = reconciler.plan_workload(self._read_with_source(refs, head), location, now)
             if isinstance(decision, WorkloadReport):
                 if commands:
                     return None
@@ -204,6 +209,10 @@ class UrgentPass:
         if observer is None or last_head:
             return snapshot
         return replace(snapshot, read_live_seq=observer.highest_change_number)
+
+    def _read_with_source(self, refs: Mapping[str, str], head: str) -> Snapshot:
+        source_refs = {f"refs/heads/{self.reconciler.pipeline.source.branch}": head}
+        return self.reconciler.read_snapshot(RemoteRefs(source_refs, head, refs, self._branch))
 
     def _select_rollouts(self, snapshot: Snapshot, now: datetime) -> list[WorkloadKey]:
         """Return the workloads that are rolling back, and this turn's share of those that may have to."""
@@ -324,6 +333,18 @@ def withdraws_candidate(before: State | None, after: State) -> bool:
     if before is None or before.candidate is None or before.stable != after.stable:
         return False
     return after.offered is None or (after.published.weight or 0) < (before.published.weight or 0)
+
+
+def _starts_pods_behind_route(planned: WorkloadReport | RenderedPlan) -> bool:
+    """Return whether a rollback begins a rollout that the source's Services and policies must follow.
+
+    If the source answers, such a plan is made with it. Otherwise the next full pass adds them.
+    """
+    if isinstance(planned, WorkloadReport) or planned.previous_state is None:
+        return False
+    state = planned.state
+    is_new = state.offered not in (None, planned.previous_state.offered)
+    return is_new and bool(state.graphs or state.has_route)
 
 
 def _needs_source(command: Command, planned: RenderedPlan) -> bool:
