@@ -79,6 +79,8 @@ class Service:
             reader.settimeout(_SETTINGS_CHECK_SECONDS)
             # Any other signal, that is SIGTERM or SIGINT, ends the loop.
             while (received := _receive_signal(reader)) in (_NO_SIGNAL, _RELOAD_SIGNAL):
+                # In some builds of Python, the scheduler's sleep follows the wall clock. A socket's does not.
+                job_scheduler.scheduler.wakeup()
                 if self.settings_file is not None and (
                     self.settings_file.changed() or received == _RELOAD_SIGNAL
                 ):

@@ -109,21 +109,24 @@ def _is_out_of_memory(errors: bytes) -> bool:
 
 def _read_output(process: subprocess.Popen[bytes], timeout: float, max_bytes: int) -> tuple[bytes, bool]:
     """Read the output, up to one byte beyond `max_bytes`. Return it, and whether the process timed out."""
-    timed_out = threading.Event()
+    timed_out, ended, deadline = threading.Event(), threading.Event(), time.monotonic() + timeout
 
-    def stop() -> None:
+    def stop_at_deadline() -> None:
+        # In some builds of Python, a timed wait ends early when the wall clock is set forward.
+        while (remaining := deadline - time.monotonic()) > 0:
+            if ended.wait(remaining):
+                return
         timed_out.set()
         _kill(process)
 
-    timer = threading.Timer(timeout, stop)
-    timer.start()
+    threading.Thread(target=stop_at_deadline).start()
     try:
         output = process.stdout.read(max_bytes + 1) if process.stdout else b""
         if len(output) > max_bytes:
             _kill(process)
         process.wait()
     finally:
-        timer.cancel()
+        ended.set()
         _kill(process)
     return output, timed_out.is_set()
 
