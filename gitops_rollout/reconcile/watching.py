@@ -69,15 +69,17 @@ class WatchPass:
                 skipped |= dict.fromkeys(map(str, possible), "")
             else:
                 keys += [key for key in possible if key in snapshot.workload_kinds]
+        locations = [
+            WorkloadLocation(output.repository, output.root, key, snapshot.workload_kinds[key])
+            for key in keys
+        ]
         reports, findings = [], {}
-        for key in keys:
-            location = WorkloadLocation(output.repository, output.root, key, snapshot.workload_kinds[key])
-            result = reconciler.planner.watch(snapshot, location, now, self.outage)
+        for location, result in zip(locations, self._watch(snapshot, locations, now), strict=True):
             if isinstance(result, WorkloadReport):
                 reports.append(result)
                 continue
             if result.published.file.state.candidate or result.stop:
-                findings[str(key)] = result.watched
+                findings[str(location.key)] = result.watched
             reports.append(self._report(snapshot, location, result, now))
         report = Report(
             reconciler.pipeline.name,
@@ -89,6 +91,24 @@ class WatchPass:
             watched_commit_at=datetime.fromtimestamp(output.repository.info(head).committed, UTC),
         )
         return report, findings
+
+    def _watch(
+        self, snapshot: Snapshot, locations: Sequence[WorkloadLocation], now: datetime
+    ) -> list[Watch | WorkloadReport]:
+        """Ask the metrics only if no command, and no new verdict on a candidate's pods, waits for them."""
+        reconciler = self.reconciler
+
+        def watch_all() -> list[Watch | WorkloadReport]:
+            return [reconciler.planner.watch(snapshot, location, now, self.outage) for location in locations]
+
+        with reconciler.metrics_observer.deferring() as deferred:
+            results = watch_all()
+        judged = {key for key, watched in self.outage.watched.items() if watched.stop is not None}
+        is_urgent = bool(reconciler.commands) or any(
+            isinstance(result, Watch) and result.watched.stop is not None and str(location.key) not in judged
+            for location, result in zip(locations, results, strict=True)
+        )
+        return results if is_urgent or not (deferred.checks or deferred.drains) else watch_all()
 
     def _report(
         self, snapshot: Snapshot, location: WorkloadLocation, watch: Watch, now: datetime

@@ -70,6 +70,18 @@ def test_steps_that_cannot_be_kept_are_refused(team):
     assert "STEPS_NOT_KEPT" in result.out
 
 
+def test_first_rollout_waits_for_a_policy_that_has_become_unreadable(team):
+    text = others("Deployment", "none")
+    team.commit({"chat.yaml": dump(workload("Deployment", "a")), "others.yaml": text})
+    team.settle()
+    team.commit({"chat.yaml": dump(workload("Deployment", "b")), "others.yaml": f"{text}  steps: [1\n"})
+    assert [team("once").code for _ in range(2)] == [3, 3]
+    assert team.gates() == []
+    team.commit({"others.yaml": text})
+    team.settle()
+    assert "-canary-" in team.gates()[0].replace("/", "-")
+
+
 def test_count_that_the_source_lacks_is_not_published(team):
     team.commit({"chat.yaml": dump(workload(SERVING, "a", None), autoscaler(SERVING))})
     team.settle()

@@ -274,7 +274,12 @@ def find_unknown_policy(desired: Desired, state: State) -> Hold | None:
 def _find_refused_defaults(desired: Desired, state: State) -> Hold | None:
     """Hold a first rollout whose fields cannot be derived. The accepted policy has none of them."""
     wanted, stored = desired.derivation, state.accepted.derived
-    if state.candidate is not None or not (wanted and wanted.complete) or (stored and stored.complete):
+    if state.candidate is not None or (stored and stored.complete):
+        return None
+    # A policy that cannot be read leaves the last one in effect, which may not even have steps yet.
+    is_unread = desired.spec is not None and not gates.targets_former_stable(state)
+    lacks_steps = stored is not None and state.accepted.parsed_policy.steps == BUILT_IN_POLICY.steps
+    if not (wanted and wanted.complete) and not (is_unread and lacks_steps):
         return None
     remedy = "correct it as the error says"
     return Hold(HoldKind.POLICY_UNREADABLE, f"its policy, which is refused: {remedy}", remedy=remedy)

@@ -12,6 +12,7 @@ from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.strategies.own_sizes import stable_counts
 from gitops_rollout.source.derivation import derive
 from gitops_rollout.source.derivation.canary import list_standing_fields
 from gitops_rollout.source.derivation.route_options import find_written_routing
@@ -72,6 +73,11 @@ def _is_outdated(subject: Subject, stored: Derivation, state: State | None) -> b
     if stored.basis != derive.describe_basis(subject) or (state is not None and is_route_unused(state)):
         return True
     has_several = max(subject.kind.counts(subject.spec.controls).values(), default=0) > 1
+    if state is not None and state.offered is not None:
+        kind = subject.kind.under(state.strategy)
+        own = stable_counts(kind, state)
+        # A stable that keeps its own count stays single, however many smaller replicas will replace it.
+        has_several &= own == kind.counts(state.accepted.controls) or max(own.values(), default=0) > 1
     is_waiting = state is None or state.candidate is None
     return is_waiting and has_several and stored.complete and stored.spec.strategy is Strategy.RECREATE
 

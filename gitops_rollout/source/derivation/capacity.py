@@ -28,7 +28,6 @@ from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.passthrough.deployment_names import find_targeting
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.replica_size import keeps_own_counts
 
 _UNKNOWN = "no node or quota that may be read shows the free GPUs"
 _RECREATE = Strategy.RECREATE
@@ -202,14 +201,24 @@ def _may_stop_first(subject: Subject) -> bool:
         is_running = subject.key in subject.cluster.workloads
         is_recreated = _keeps_name(subject) and "strategy" not in subject.written
         return is_running and is_recreated and bool(undividable_workers(kind, spec))
-    return not _has_adapters(subject) and (is_at_zero or bool(undividable_workers(kind, spec)))
+    is_undividable = undividable_workers(kind, spec) or _list_undividable_in_stable(subject)
+    return not _has_adapters(subject) and (is_at_zero or bool(is_undividable))
+
+
+def _list_undividable_in_stable(subject: Subject) -> tuple[str, ...]:
+    stable = subject.resized_stable
+    return undividable_workers(subject.parallel_kind, stable) if stable is not None else ()
 
 
 def _allows_downtime(subject: Subject) -> bool:
     """Return whether the manifest's own strategy stops each worker that two revisions cannot share."""
     kind, spec = subject.parallel_kind, subject.running_spec
     unavailable = subject.kind.count_unavailable(spec)
-    stops_all = all(unavailable.get(name) for name in undividable_workers(kind, spec))
+    # A controller counts by the new size, so it keeps stable's only replica unless all may be missing.
+    counts = kind.counts(spec.controls)
+    needed = {name: counts.get(name, 1) for name in _list_undividable_in_stable(subject)}
+    needed |= dict.fromkeys(undividable_workers(kind, spec), 1)
+    stops_all = all(unavailable.get(name, 0) >= count for name, count in needed.items())
     return stops_all and not subject.wishes.refuses_downtime
 
 
@@ -249,8 +258,8 @@ def _list_limited(subject: Subject, canary: Canary, least: int = 0) -> Iterator[
 
 def _overloads(subject: Subject, canary: Canary) -> bool:
     """Return whether the planner would refuse these rounds, because a Service shares out by pods."""
-    kind, old, new = subject.parallel_kind, subject.live_spec, subject.running_spec
-    if not canary.selected or old is None or not keeps_own_counts(kind, old, new):
+    kind, old, new = subject.parallel_kind, subject.resized_stable, subject.running_spec
+    if not canary.selected or old is None:
         return False
     derivation = Derivation(canary.to_fields(subject))
     policy = subject.source.policy_with(subject.key, derivation, subject.default_policy).policy

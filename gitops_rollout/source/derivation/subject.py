@@ -17,6 +17,7 @@ from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.workloads.autoscalers import targets
 from gitops_rollout.workloads.autoscalers.counts import with_observed_counts
 from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.replica_size import keeps_own_counts
 
 NO_CLUSTER = ClusterFacts()
 
@@ -144,6 +145,12 @@ class Subject:
     def live_spec(self) -> Spec | None:
         live = self.cluster.workloads.get(self.key)
         return self.parallel_kind.observed.read(live) if live is not None else None
+
+    @cached_property
+    def resized_stable(self) -> Spec | None:
+        """The spec that runs, if it keeps counts of its own because the new one has other replicas."""
+        live = self.live_spec
+        return live if live and keeps_own_counts(self.parallel_kind, live, self.running_spec) else None
 
     @cached_property
     def running_counts(self) -> Thresholds:

@@ -8,6 +8,7 @@ import pytest
 from gitops_rollout.planner.state.emergency_stop import MARK
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from tests.abort.outage.canary import BAD, OLD, ROUTES_UNDER_TEST, list_printed, run_printed
+from tests.servers.troubled import HANGS, serve_troubled
 
 pytestmark = pytest.mark.slow
 routes = pytest.mark.parametrize("route", ROUTES_UNDER_TEST)
@@ -287,3 +288,12 @@ def test_abort_says_that_only_force_helps_a_stable_without_room(new_canary):
         ran = stage.typed("abort", "chat")
         assert (ran.code, "has grown" in ran.out + ran.err, "--force" in ran.out) == (1, False, True)
         assert (stage.typed("abort", "chat", "--force").code, canary.share()) == (0, 0)
+
+
+def test_abort_without_git_waits_for_no_prometheus(new_canary):
+    canary = new_canary("HTTPRoute", applies=True).start()
+    stage, share = canary.stage, canary.share()
+    with canary.without_git(), serve_troubled(HANGS) as troubled:
+        stage.settings["pipelines"][0]["metrics"]["url"] = troubled.url
+        stage.typed("abort", "chat", "--force")
+        assert (share > 0, canary.share(), troubled.witnessed) == (True, 0, [])

@@ -11,6 +11,7 @@ from hypothesis import Phase, given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.errors import MetricsUnavailable, Refused
+from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.cluster.client.batching import MAX_SINGLE_REQUESTS
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.infra.git.objects import ObjectReader
@@ -189,6 +190,7 @@ def test_other_objects_and_workloads_cost_no_plan(waiting):
 
 def test_a_config_map_that_only_stable_uses_is_an_input(tmp_path):
     world = ObservedWorld(tmp_path)
+    world.configure(config_maps=ConfigMapMode.UNVERSIONED)
     reader = serving(policy="steps") + "            envFrom: [{configMapRef: {name: notes}}]\n"
     world.commit({"specs/chat.yaml": reader, "specs/notes.yaml": config(), "specs/steps.yaml": policy()})
     world.poll()
@@ -282,13 +284,19 @@ def test_a_soaking_rollout_is_measured_in_every_pass_but_planned_only_for_a_new_
     assert chat_of(poll(waiting)[0]).gate_branch
 
 
-@pytest.mark.parametrize("value", [None, 5.0])
-def test_a_check_that_does_not_pass_makes_the_rollout_stuck_at_its_deadline(waiting, value):
-    start_soak(waiting, value, "Hold")
+def test_a_failed_check_makes_the_rollout_stuck_at_its_deadline(waiting):
+    start_soak(waiting, 5.0, "Hold")
     for minutes, planned, is_stuck in ((15, {"chat"}, False), (1, set(), False), (9, {"chat"}, True)):
         waiting.later(minutes=minutes)
         report, names = poll(waiting)
         assert (names, bool(chat_of(report).stuck)) == (planned, is_stuck)
+
+
+def test_a_check_without_an_answer_goes_to_a_person_at_its_deadline(waiting):
+    start_soak(waiting, None, "Hold")
+    for minutes, is_late in ((15, False), (1, False), (9, True)):
+        waiting.later(minutes=minutes)
+        assert ("CHECK_INCONCLUSIVE" in codes(poll(waiting)[0])) is is_late
 
 
 def test_a_new_answer_is_not_queried_again_for_the_plan(waiting):

@@ -90,7 +90,9 @@ def mistakes_keep_the_policy(change: CommitChange) -> str:
     steps, derived, old = state.accepted.parsed_policy.steps, state.accepted.derived, change.before.state
     # Derived steps are those of the offer, for which the source may have had another count.
     stay_derived = derived and "steps" in derived.fields and old and old.accepted.parsed_policy.steps == steps
-    is_kept = steps == written.steps or stay_derived
+    # A first rollout is held until its steps can be derived. If it starts without them, this check fails.
+    awaits_steps = derived and not derived.complete and state.candidate is None
+    is_kept = steps == written.steps or stay_derived or awaits_steps
     return "" if is_kept else f"{change.context.mistake} replaces the policy's steps"
 
 

@@ -66,6 +66,8 @@ FOUND_FAULTS = {
     "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
     "a return for a newer commit freed the room of a larger replica for an older pending pod": 4100013,
     "a derived maxSurge was refused behind a Service, because it would overload smaller pods": 5000164,
+    "a first rollout had no steps, because its policy's file was broken": 5000245,
+    "a single replica that became four smaller ones waited for room, although its manifest stops it": 5000250,
 }
 
 OPEN_FAULTS = {
