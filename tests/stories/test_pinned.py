@@ -28,10 +28,9 @@ STORIES = {
         approve us
     """,
     "stamp_of_a_later_commit_does_not_lift_an_abort": """
-        pipelines staging, eu after staging, us after staging
+        pipelines eu
         with gate=Automatic stamps=yes
         commit image=2
-        finish staging
         abort eu
         commit flag=3
         wait
