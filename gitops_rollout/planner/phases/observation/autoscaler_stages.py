@@ -14,7 +14,6 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.room import Shortage
 from gitops_rollout.planner.strategies import autoscaling, graphs
 from gitops_rollout.planner.strategies.autoscaling import planned_count
-from gitops_rollout.planner.strategies.parallel import no_surge
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 
 
@@ -29,7 +28,7 @@ def advance_stage(
     if state.stops_stable_first:
         return builder.with_state(autoscaling=replace(record, stage="moved"))
     # Without surge, the last replicas get room only once stable has stopped, which its autoscaler would undo.
-    has_rounds = bool(no_surge.find_budgets(inputs.kind, state))
+    has_rounds = record.mayCap and builder.policy.capacity.forbids_surge
     has_all_replicas = not any((state.partition or {}).values())
     has_all_traffic = not state.has_route or state.published.weight == 100
     is_alone = state.published.traffic_percent == 100 and not state.published.diverted
