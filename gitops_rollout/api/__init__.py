@@ -10,7 +10,7 @@ validate user input, and `value_model` those that the program then keeps as its 
 `errors` classifies exceptions by what happens next. `hold` is the reason why a due step must wait, `targets`
 has each revision's addresses for a user's own route, and `rbac` describes permissions. `duration` parses
 durations, and `kind_names` the spellings of a kind. `failure_odds` is the sequential test for a share of
-failed requests. `pipeline_graph` orders pipelines.
+failed requests. `pipeline_graph` orders pipelines, and `images` parses references to container images.
 
 Sub-packages: `policy` (rollout policies), `settings` (the settings file), `metrics` (built-in checks),
 `router` (the routers' management API), `spelling` (values as people type them) and `text` (masking and

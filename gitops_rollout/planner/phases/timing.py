@@ -38,6 +38,7 @@ from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import Desired, PlanInput, Presence
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.suggested_commands import suggest_override
+from gitops_rollout.planner.state.time_limits import SCHEDULING_TIME
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies import empty_steps, graphs
 from gitops_rollout.planner.strategies.registry import strategy_of
@@ -211,6 +212,8 @@ def upcoming_timers(inputs: PlanInput, builder: PlanBuilder) -> tuple[datetime, 
     for fact, finding in inputs.observation.findings.items():
         if fact.type is FactType.DRAINED and finding.answer is Answer.NO and finding.since:
             times.append(parse_timestamp(finding.since) + builder.limits.drain)
+    if not all(inputs.observation.request_replicas(builder.state.stable).values()):
+        times.append(parse_timestamp(builder.state.since.changed) + SCHEDULING_TIME)  # it may count as lost
     return tuple(time for time in times if time is not None and time > inputs.now)
 
 

@@ -18,4 +18,5 @@ The other modules each cover one part of the state:
 - A full cluster: `room`, `room_use` and `postponement`.
 - Users' objects: `followed_service` (a Service's selector) and `kept_fields` (deferred edits).
 - Router policies: `router_bindings` and `router_state`.
+- The commands that messages print: `suggested_commands`.
 """

@@ -6,5 +6,5 @@ its content. `history` finds, numbers and prunes the revisions of one workload (
 labels that identify them on pods, to which `release_groups` adds one. `config_maps` makes the content of
 ConfigMaps part of a revision. `legacy` reads the history that an older Kthena wrote, and `describe` formats
 revisions for users. `workload_objects` tells a published workload from other objects of its kind.
-`changed_fields` compares changes across workloads. No I/O.
+`changed_fields` compares changes across workloads, and `spellings` recognises a respelt value. No I/O.
 """

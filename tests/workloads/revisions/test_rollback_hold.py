@@ -63,7 +63,8 @@ def test_hold_ends_when_the_source_gets_a_new_revision() -> None:
 def test_hold_ends_without_a_gate_when_the_source_matches_it() -> None:
     stage = set_source(held(), A)
     assert (stage.state.held, stage.image, stage.gate) == (None, A, None)
-    assert open_step(set_source(stage, B)) == "1"
+    assert open_step(set_source(stage, B)) is None  # it is the very revision that was rejected
+    assert open_step(stage.run_command(Command.RETRY)) == "1"
 
 
 def test_resume_offers_the_source_revision_from_the_first_step() -> None:
