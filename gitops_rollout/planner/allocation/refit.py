@@ -68,5 +68,11 @@ def fit_new_budget(now: Allocation) -> Move:
     serving = {name: -(-now.candidate.wanted[name] * now.route.weight // 100) for name in published}
     # The limit is that of a round which starts from the replicas that serve.
     fitting = limits.fitting_replicas(now.with_stable(stable).with_candidate(serving), published)
+    # Without surge, a round also shrinks stable, which only a gate can do. So that round is taken again.
+    for name in published.keys() & stable.keys():
+        if (limit := now.budget.limits.get(name)) is not None and limit.round is not None:
+            sizes = now.sizes(name)
+            freed = sizes.to_candidate(max(0, sizes.stable - stable[name]), round_up=False)
+            fitting = {**fitting, name: min(fitting[name], freed)}
     candidate = {name: min(count, max(fitting[name], serving[name], 1)) for name, count in published.items()}
     return Move.of(now, Action.SHRINK_CANDIDATE, stable=stable, candidate=candidate)

@@ -68,6 +68,7 @@ FOUND_FAULTS = {
     "a derived maxSurge was refused behind a Service, because it would overload smaller pods": 5000164,
     "a first rollout had no steps, because its policy's file was broken": 5000245,
     "a single replica that became four smaller ones waited for room, although its manifest stops it": 5000250,
+    "a surge that was given up in the last round left that round waiting for room": 5000305,
 }
 
 OPEN_FAULTS = {
