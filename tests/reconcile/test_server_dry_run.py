@@ -134,8 +134,9 @@ def test_change_without_a_gate_waits_for_the_pass_after_a_rollback(world, name, 
     path = f"rollouts/serving/{name}/capacity/modelserving.yaml"
 
     report = world.poll(Command(CommandKind.ROLLBACK))
-    assert (report.workloads[0].state.offered, world.asked) == (former, [])
-    assert "replicas: 99" not in world.read(path)
+    # The rollback has a push of its own, after which other workloads are planned as usual.
+    assert (report.workloads[0].state.offered, world.asked) == (former, [] if name == "chat" else [name])
+    assert ("replicas: 99" in world.read(path)) == (name != "chat" and not answer)
     assert world.now in [workload.look_again for workload in report.workloads]
 
     assert (world.poll().workloads[0].state.offered, world.asked) == (former, [name])

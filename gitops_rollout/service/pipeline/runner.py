@@ -109,7 +109,9 @@ class PipelineRunner(OutageWatcher):
                 metrics = self.build_metrics_observer()
                 refs = self._list_refs(partial(self._publish_due_stops, now, metrics, stops))
             elif stopped := self._stop_rollouts(now, commands):
-                stops, commands = [stopped], {}
+                # It was planned without the source, whose changes need not wait for a whole interval.
+                due = tuple(replace(workload, look_again=now) for workload in stopped.workloads)
+                stops, commands = [replace(stopped, workloads=due)], {}
             urgent = reduce(combine_reports, stops) if stops else None
             report = self._apply_to_cluster(self._reconcile(commands, now, refs, urgent, metrics))
         except RolloutError as error:
