@@ -15,7 +15,7 @@ from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.approval import approve_gate
+from gitops_rollout.cli.approval import SeenGate, approve_gate
 from gitops_rollout.cli.delivery import Delivery
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cluster.client.batching import BatchedCluster
@@ -122,7 +122,7 @@ class Fleet:
         delivery.cache = SimpleNamespace(run=lambda action, **_: action(runner))
         try:
             if command is None:
-                outcome = approve_gate(delivery, None)
+                outcome = approve_gate(delivery, SeenGate())
             else:
                 outcome = delivery.deliver(replace(command, by=OPERATOR))
         except Refused as error:
