@@ -1,4 +1,4 @@
-"""Say why a rollback is due while Git is unavailable, how far its traffic can move, and what helps."""
+"""Describe an emergency stop to the user: its cause, the resulting traffic split, and the next action."""
 
 from fractions import Fraction
 

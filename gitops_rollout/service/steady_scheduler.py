@@ -20,7 +20,7 @@ def _read_offset() -> float:
 
 
 class SteadyScheduler(BackgroundScheduler):  # type: ignore[misc]
-    """Give it the time of a job's next run only through `run_after`."""
+    """A scheduler that follows clock jumps. Reschedule jobs with `run_after`, never with a wall time."""
 
     def __init__(self) -> None:
         super().__init__(timezone=UTC)

@@ -280,9 +280,9 @@ def _find_refused_defaults(desired: Desired, state: State) -> Hold | None:
     if state.candidate is not None or (stored and stored.complete):
         return None
     # A policy that cannot be read leaves the last one in effect, which may not even have steps yet.
-    is_unread = desired.spec is not None and not gates.targets_former_stable(state)
+    is_new_rollout = desired.spec is not None and not gates.targets_former_stable(state)
     lacks_steps = stored is not None and state.accepted.parsed_policy.steps == BUILT_IN_POLICY.steps
-    if not (wanted and wanted.complete) and not (is_unread and lacks_steps):
+    if not (wanted and wanted.complete) and not (is_new_rollout and lacks_steps):
         return None
     remedy = "correct it as the error says"
     return Hold(HoldKind.POLICY_UNREADABLE, f"its policy, which is refused: {remedy}", remedy=remedy)

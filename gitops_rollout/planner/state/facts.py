@@ -374,6 +374,11 @@ class CapacityWait:
         """Whether the service itself is freeing the room. No deadline runs meanwhile."""
         return bool(self.stopping_pods or self.freed_by)
 
+    @property
+    def needs_freed_room(self) -> bool:
+        """Return whether stopping other pods may help: some node matches, and no new one is on its way."""
+        return self.shortage not in (Shortage.NODE_COMING, Shortage.NO_MATCHING_NODE)
+
 
 @dataclass(frozen=True, slots=True)
 class Observation:

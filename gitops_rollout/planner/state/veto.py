@@ -43,7 +43,10 @@ class VetoedValue:
         return self.digest == digest_value(None)
 
     def is_in(self, values: FieldValues, accepted: FieldValues | None = None) -> bool:
-        """Return whether a revision has this value in its field, or anywhere that `accepted` does not."""
+        """Return whether a revision has this value, in any spelling.
+
+        Given the values of an `accepted` revision, look in every container, but only for what is new.
+        """
         own = self.parsed_field
         path = normalize_path(own)
         alike = [field for field in values if normalize_path(field) == path]

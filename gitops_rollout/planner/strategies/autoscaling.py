@@ -124,7 +124,8 @@ def required_sizes(state: State) -> Iterator[Size]:
     for component, demand in sorted(state.autoscaling.components.items()):
         if demand is None or component not in observed_counts(state.accepted.controls):
             continue
-        if state.autoscaling.stage == "pinned" if advancing else state.autoscaling.wasCapped:
+        pins_candidate = state.autoscaling.stage == "pinned" if advancing else state.autoscaling.wasCapped
+        if pins_candidate:
             # Two autoscalers whose targets select one pod both stop, so such a pin goes once it has acted.
             graph = state.graph(state.candidate)
             pins = _size(state, state.candidate, component, pinned=True)

@@ -22,7 +22,6 @@ from gitops_rollout.planner.state.gate import targets_former_stable
 from gitops_rollout.planner.state.inputs import Desired, PlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.ready_replicas import ready_units
-from gitops_rollout.planner.state.room import Shortage
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader, Surroundings
@@ -68,7 +67,7 @@ def _has_waited_for_room(inputs: PlanInput, state: State) -> bool:
     if wait is None or state.waiting_since is None or state.offered != state.candidate or state.postponed:
         return False
     is_long = inputs.now - parse_timestamp(state.waiting_since) >= _SURGE_PATIENCE
-    return is_long and wait.shortage not in (Shortage.NODE_COMING, Shortage.NO_MATCHING_NODE)
+    return is_long and wait.needs_freed_room
 
 
 def _without_surge(inputs: PlanInput, state: State, surroundings: Surroundings) -> Desired | None:

@@ -23,7 +23,7 @@ def digest_value(value: Iterable[Json] | None) -> str:
 
 
 def normalize_path(field: Field) -> tuple[str, ...]:
-    """Return what a field is, whichever container has it. Engines read `--a_b` as `--a-b`."""
+    """Return a field's path in one spelling, for any container. Engines read `--a_b` as `--a-b`."""
     path = ("args" if name in _COMMAND_LINE else name for name in field.path)
     return tuple(name.replace("_", "-") if name.startswith("--") else name for name in path)
 

@@ -11,7 +11,6 @@ from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.facts import LIVE, Fact, FactType
 from gitops_rollout.planner.state.inputs import PublishedPlanInput
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.state.room import Shortage
 from gitops_rollout.planner.strategies import autoscaling, graphs
 from gitops_rollout.planner.strategies.autoscaling import planned_count
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
@@ -69,7 +68,7 @@ def update_cap(inputs: PublishedPlanInput, builder: PlanBuilder, *, is_state_obs
 def _is_in_the_way(inputs: PublishedPlanInput, state: State) -> bool:
     """Return whether the candidate's pods wait for room that a smaller count would make."""
     wait = inputs.observation.capacity_waits.get(state.candidate or "")
-    if wait is None or wait.shortage in (Shortage.NODE_COMING, Shortage.NO_MATCHING_NODE):
+    if wait is None or not wait.needs_freed_room:
         return False
     planned = planned_count(state, autoscaling.scaled_revision(state), WHOLE)
     live = inputs.observation.scales.get(WHOLE)
