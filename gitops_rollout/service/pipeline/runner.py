@@ -109,9 +109,12 @@ class PipelineRunner(OutageWatcher):
                 metrics = self.build_metrics_observer()
                 refs = self._list_refs(partial(self._publish_due_stops, now, metrics, stops))
             elif stopped := self._stop_rollouts(now, commands):
-                # It was planned without the source, whose changes need not wait for a whole interval.
-                due = tuple(replace(workload, look_again=now) for workload in stopped.workloads)
-                stops, commands = [replace(stopped, workloads=due)], {}
+                stops, commands = [stopped], {}
+                refs = self._list_refs()
+                if refs.source_commit not in (stopped.source_commit, self._read_pass_cache().source_commit):
+                    # It was planned without the source, whose changes need not wait for a whole interval.
+                    due = tuple(replace(workload, look_again=now) for workload in stopped.workloads)
+                    stops = [replace(stopped, workloads=due)]
             urgent = reduce(combine_reports, stops) if stops else None
             report = self._apply_to_cluster(self._reconcile(commands, now, refs, urgent, metrics))
         except RolloutError as error:
