@@ -23,8 +23,3 @@ def test_printed_story_replays_the_drawn_one(seed):
     story, _ = draw_story(seed, drawn.append)
     play_story(Story.parse(str(story)), replayed.append)
     assert replayed == drawn
-
-
-@pytest.mark.xfail(strict=True, reason="it keeps the rejected stable while a queued commit is held")
-def test_rollback_after_an_aborted_rollback_returns_to_the_previous_revision():
-    assert draw_story(3047)[1] == {}

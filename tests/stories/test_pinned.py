@@ -8,6 +8,17 @@ from tests.stories.story import Story
 pytestmark = pytest.mark.slow
 
 STORIES = {
+    "rollback_repeats_an_aborted_rollback": """
+        pipelines eu
+        commit image=2
+        finish
+        commit flag=3, no pass
+        rollback eu
+        abort eu
+        finish
+        rollback eu
+        finish
+    """,
     "abort_holds_a_commit_that_was_queued_behind_it": """
         pipelines staging, eu after staging
         with gate=Automatic

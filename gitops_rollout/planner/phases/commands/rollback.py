@@ -154,7 +154,7 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     if is_backward:
         builder = _veto_replaced(inputs, builder, target)
 
-    source_digest = _source_digest(inputs, builder)
+    source_digest = _source_digest(inputs, builder, target)
     # A revision that was declined or has failed does not come back by this command.
     is_kept_out = state.rejected is not None and state.rejected.digest == source_digest
     if state.held is not None and state.held.insteadOf == source_digest:
@@ -191,7 +191,7 @@ def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) ->
     return vetoes.record_rollback(inputs, builder, target.id)
 
 
-def _source_digest(inputs: PlanInput, builder: PlanBuilder) -> str:
+def _source_digest(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> str:
     """Return the digest of the revision in the source; if that is unreadable, of the last one it had."""
     spec = inputs.desired.spec
     state = builder.state
@@ -199,9 +199,10 @@ def _source_digest(inputs: PlanInput, builder: PlanBuilder) -> str:
         return builder.digest_of(inputs.kind, spec.text)
     if state.held is not None:
         return state.held.insteadOf
-    rejected = state.rejected.revision if state.rejected is not None else None
-    postponed = state.postponed.revision if state.postponed is not None else None
-    return builder.history[state.offered or rejected or postponed or state.stable].digest
+    # A stopped target may have come from an earlier command, and only a hold would offer it again.
+    stopped = (each.revision for each in (state.rejected, state.postponed) if each is not None)
+    last = next((revision for revision in stopped if revision != target.id), state.stable)
+    return builder.history[state.offered or last].digest
 
 
 def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
