@@ -50,6 +50,8 @@ from gitops_rollout.source.parsed_source import unreachable_source
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED, warn_of_config_maps
 from gitops_rollout.workloads.protocol import Kind
 
+LONG_PASS_SECONDS = 2.0
+"""The age of a pass at which the first urgent pass starts beside it."""
 MAX_CANARIES = 20
 """How many running rollouts one urgent pass plans. Aborts in progress are always planned."""
 _SOURCE_GRACE = 0.75

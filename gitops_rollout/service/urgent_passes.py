@@ -12,10 +12,8 @@ from enum import Enum, auto
 from itertools import count
 from threading import Event, Lock, Thread
 
+from gitops_rollout.reconcile.urgent import LONG_PASS_SECONDS
 from gitops_rollout.service.trigger import FOLLOW_UP_SECONDS
-
-LONG_PASS_SECONDS = 2.0
-"""The age of a pass at which the first urgent pass starts."""
 
 
 class StopSource(Enum):

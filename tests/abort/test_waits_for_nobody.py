@@ -16,6 +16,7 @@ from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.pipeline.runner import open_pipeline
 from gitops_rollout.service.scheduler import JobScheduler
 from gitops_rollout.service.settings_reload import ActiveSettings
+from tests.abort.forge_rollout import start_rollout
 from tests.abort.troubles import (
     CANDIDATE,
     STABLE,
@@ -30,6 +31,8 @@ from tests.abort.troubles import (
 )
 from tests.cli.shell import run
 from tests.cluster.support.first_step import NEW, OLD
+from tests.forge.support.fake_testbeds import on_github
+from tests.forge.support.testbed import MEL
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image
 from tests.servers.api_server import wait_until
@@ -107,6 +110,20 @@ def test_once_rolls_back_a_failed_check_while_another_workloads_check_hangs(worl
             wait_until(lambda: image(world, name="wrong") == STABLE)
     assert "wrong" in result.result().out
     assert (image(world), image(world, name="busy")) == (CANDIDATE, CANDIDATE)
+
+
+def test_once_obeys_an_abort_comment_while_the_source_hangs(tmp_path):
+    with on_github(tmp_path) as ground, serve_troubled(HANGS) as source:
+        site = start_rollout(ground, tmp_path)
+        assert site.as_service("gate", "approve", "chat").code == 0
+        request = site.gates("chat")[0]
+        ground.comment(MEL, request.number, "/rollout abort")
+        site.extra = {"source": {"url": f"{source.url}/source.git"}}
+        with running_beside(source, site.serve) as result:
+            wait_until(lambda: site.is_restored("chat"))
+        replies = [comment.body for comment in ground.forge.comments(request) if "of mel" in comment.body]
+    assert ["Aborted" in reply for reply in replies] == [True]
+    assert "chat" in result.result().out + result.result().err
 
 
 @each_trouble

@@ -93,7 +93,9 @@ def _run_once(where: SelectedPipeline, stops: Report | None, form: OutputFormat,
 
     try:
         with console.spinner("Running a pass"):
-            report = run_single_pass(where.settings, where.pipeline, run)
+            report = run_single_pass(
+                where.settings, where.pipeline, run, answers_comments=not where.uses_user_token
+            )
     except RolloutError as error:
         note_earlier_changes(error, [stops] if stops else [])
         raise
