@@ -46,6 +46,7 @@ class Wording(Enum):
         "marked requests and {weight} % of the requests to {revision}",
         "route the header and {weight}% to {revision}",
     )
+    GROUPS = ("{object} at groups {groups}", "scale {object} to {groups} groups")
     RETRY = ("try again", "retry the revision")
     DRAINED = ("its requests have ended", "finish draining")
     CONTROLS = ("follow its controls", "update replicas or other fields outside the revision")
@@ -71,7 +72,13 @@ class Wording(Enum):
 
 
 RESTART_SUFFIX = ", and restart its pods"
-_FIELD_PATTERNS = {"revision": "r[0-9a-f]{10}", "weight": r"\d+", "counts": "[^:]+?"}
+_FIELD_PATTERNS = {
+    "revision": "r[0-9a-f]{10}",
+    "weight": r"\d+",
+    "counts": "[^:]+?",
+    "object": "[a-z0-9.-]+",
+    "groups": r"\d+",
+}
 
 
 def read_summary(stored: str) -> ChangeSummary:

@@ -16,6 +16,7 @@ from gitops_rollout.reconcile.report.summaries import plain_summary
         (r"back on r0123456789: ttft \1 try again", r"return to stable r0123456789: ttft \1 try again"),
         ("try again with more memory", "try again with more memory"),
         ("step (restored)", "restore the replicas of stable"),
+        ("chat at groups 2", "scale chat to 2 groups"),
         ("hold replicas", "hold replicas"),
     ],
 )
@@ -25,5 +26,7 @@ def test_only_a_whole_summary_is_reworded(stored, shown):
 
 @pytest.mark.parametrize("wording", Wording)
 def test_the_history_reads_every_wording_back(wording):
-    summary = wording.format(revision="r0123456789", weight=10, counts="decode 1, prefill 2")
+    summary = wording.format(
+        revision="r0123456789", weight=10, counts="decode 1, prefill 2", object="chat", groups=2
+    )
     assert read_summary(summary.stored) == summary
