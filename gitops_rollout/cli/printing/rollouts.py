@@ -17,7 +17,7 @@ from gitops_rollout.cli.printing.console import out, show_message, show_problems
 from gitops_rollout.cli.printing.details import Details, describe_cost
 from gitops_rollout.cli.printing.layout import show_command, show_field, show_line
 from gitops_rollout.cli.printing.overview import Line, show_lines, sort_lines
-from gitops_rollout.reconcile.report.failures import FAILURE_WARNINGS, failures_of
+from gitops_rollout.reconcile.report.failures import failures_of, warnings_of
 from gitops_rollout.reconcile.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport, shared_notes
 from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
@@ -146,8 +146,7 @@ def show_all_problems(
         *report.problems,
         *(problem for workload in report.workloads for problem in workload.problems),
     )
-    warnings = (warning for warning in report.warnings if warning.code not in FAILURE_WARNINGS)
-    show_problems(refusals, warnings, fold=True)
+    show_problems(refusals, warnings_of(report), fold=True)
     failures = failures_of(report)
     for failure in failures:
         show_message("error", f"{prefix}{failure}")

@@ -54,6 +54,11 @@ def failures_of(report: Report) -> tuple[Failure, ...]:
     )
 
 
+def warnings_of(report: Report) -> tuple[Problem, ...]:
+    """Return the pipeline's own warnings, without those that `failures_of` lists."""
+    return tuple(warning for warning in report.warnings if warning.code not in FAILURE_WARNINGS)
+
+
 def _apply_failures(apply_result: ApplyResult) -> Iterator[Failure]:
     if apply_result.unreachable_error:
         message = f"not applied: {apply_result.unreachable_error}: the next pass tries again"
