@@ -475,7 +475,7 @@ class PipelineRunner(OutageWatcher):
         # A result with unpublished commits is not cached: they exist only in this clone.
         if report.had_nothing_to_push and not report.idle:
             self._save_pass_cache(report, cache, now)
-        return self._with_unowned_roots(report if report.idle else self._with_open_gates(report))
+        return self._with_settings_problems(report if report.idle else self._with_open_gates(report))
 
     def preview_commit(self, now: datetime, commit: str) -> Report:
         """Report what the next pass would do if the source were at `commit`, which need not be pushed."""
