@@ -10,6 +10,7 @@ finds that workload in a report, and `workload_names` matches the name as typed.
 `validate` are given are read by `read_side`, in `preview.diff`, with the settings that `local_settings`
 chooses. `working_tree` supplies uncommitted files, and `schema_options` reads `--crd` and `--relax-rule`.
 `input_files` reads the files of other commands. `named_programs` decides whether the settings' programs run.
+`audit_log` reads the events that `history` lists.
 
 A command that changes a rollout goes through `command_runner` to `delivery`, which publishes it with a local
 pass or sends it to the service as a pull request comment. `approval` merges gates, and `fallback_cache` lets

@@ -95,7 +95,7 @@ COMMANDS = (
     CommandEntry("status", "status:status", "Show all rollouts, or one in detail.", INSPECT_PANEL),
     CommandEntry("wait", "wait:wait", "Wait for a rollout to reach a state.", INSPECT_PANEL),
     CommandEntry(
-        "history", "history_and_render:history", "List a workload's revisions and approvals.", INSPECT_PANEL
+        "history", "history_and_render:history", "List revisions, and who decided what.", INSPECT_PANEL
     ),
     CommandEntry(
         "render", "history_and_render:render", "Print a workload's published manifests.", INSPECT_PANEL

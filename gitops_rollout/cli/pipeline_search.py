@@ -20,6 +20,7 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.workload_names import WorkloadName, similar_names
 from gitops_rollout.output.listing import Output, read_inventory, read_output, read_workload_kind
+from gitops_rollout.service.history.output_history import fetch_output_history, list_deleted_workloads
 from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS, has_outage
 from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.workloads.registry import workload_ref
@@ -38,7 +39,7 @@ class _Listing:
     named: tuple[WorkloadKey, ...] = ()
     """The published workloads with this name."""
     others: tuple[WorkloadKey, ...] = ()
-    """Without those: the workloads that own an object of this name, or that are not published yet."""
+    """Without those: the workloads that own an object of this name, or that are not published now."""
     similar: tuple[WorkloadKey, ...] = ()
     error: RolloutError | None = None
 
@@ -52,7 +53,7 @@ class SearchResult:
 
 
 def find_one(
-    selections: Sequence[SelectedPipeline], reference: str, namespace: str | None
+    selections: Sequence[SelectedPipeline], reference: str, namespace: str | None, *, or_deleted: bool = False
 ) -> SelectedWorkload:
     """Return the only workload with this name. Raises BadSettings if there may be several.
 
@@ -61,14 +62,14 @@ def find_one(
     """
     if len(selections) == 1 and WorkloadName.parse(reference, namespace).kind:
         namespace = namespace or selections[0].pipeline.default_namespace
-    result = find_in_each(selections, reference, namespace)
+    result = find_in_each(selections, reference, namespace, or_deleted=or_deleted)
     if len(result.matches) == 1 and not result.unread:
         return result.matches[0]
     raise _ambiguity_error(selections, reference, result)
 
 
 def find_in_each(
-    selections: Sequence[SelectedPipeline], reference: str, namespace: str | None
+    selections: Sequence[SelectedPipeline], reference: str, namespace: str | None, *, or_deleted: bool = False
 ) -> SearchResult:
     """Return the workload with this name in each pipeline that has one.
 
@@ -81,6 +82,10 @@ def find_in_each(
         listings = list(
             pool.map(lambda selected: _search(selected, name, probe=len(selections) > 1), selections)
         )
+        if or_deleted and not any(listing.named or listing.others for listing in listings):
+            listings = list(
+                pool.map(lambda found: found if found.error else _with_deleted(found, name), listings)
+            )
         # The sources are only read if no published workload matches.
         if not any(listing.named or listing.others for listing in listings):
             listings = list(
@@ -171,6 +176,21 @@ def _owners(output: Output, name: WorkloadName) -> Iterator[WorkloadKey]:
         objects = read_inventory(output, key.namespace, key.name)
         if name.allows(key) and any(item.partition("/")[2] == name.name for item in objects):
             yield key
+
+
+def _with_deleted(listing: _Listing, name: WorkloadName) -> _Listing:
+    def search(runner: PipelineRunner) -> _Listing:
+        history = fetch_output_history(runner)
+        keys = (
+            list_deleted_workloads(history.output, history.root, history.head, name.name) if history else {}
+        )
+        return replace(listing, others=tuple(sorted(filter(name.allows, keys))))
+
+    selected = listing.selected
+    try:
+        return FallbackCache(selected.settings, selected.pipeline, is_urgent=True, plans=False).run(search)
+    except RolloutError as error:
+        return replace(listing, error=error)
 
 
 def _with_unpublished(listing: _Listing, name: WorkloadName) -> _Listing:

@@ -37,7 +37,7 @@ def publish(world, files):
 
 def last_event(world, name="chat"):
     with world.open() as runner:
-        return next(read_events(fetch_output_history(runner), key(name), 1))
+        return next(read_events(fetch_output_history(runner), key(name).namespace, name))
 
 
 def gate_text(world, name="chat"):

@@ -1,26 +1,31 @@
 """The `history` and `render` commands, which read a workload's recorded revisions from the output branch.
 
-`history` lists the revisions and the audit events. `render` prints complete manifests, either as published or
+`history` lists the revisions and the audit log. `render` prints complete manifests, either as published or
 rebuilt from a recorded revision.
 """
 
-from contextlib import closing
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 from typing import Annotated
 
 import typer
-from rich.markup import escape
 
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.documents.single_document import load_single_or_none
-from gitops_rollout.api.errors import BadSettings, Refused
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.errors import BadSettings, Refused, RolloutError
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.cli.audit_log import AuditLog, AuditQuery, read_audit_events
+from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
-from gitops_rollout.cli.options import FormatOption, OutputFormat
+from gitops_rollout.cli.options import FormatOption, Namespace, OutputFormat, parsing_option
+from gitops_rollout.cli.pipeline_search import find_one
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.printing.history import show_history
-from gitops_rollout.cli.selected import SelectedWorkload
-from gitops_rollout.cli.selection import with_workload
+from gitops_rollout.cli.printing.each_pipeline import show_pipeline_error
+from gitops_rollout.cli.printing.history import describe_end, show_audit_log, show_revisions
+from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
+from gitops_rollout.cli.selection import with_all_pipelines, with_options, with_workload
 from gitops_rollout.planner.controller_profile import select_profile
 from gitops_rollout.planner.state.inputs import PublishedState
 from gitops_rollout.planner.state.model import State
@@ -29,71 +34,160 @@ from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.preview.diff.revisions import compare_revisions, require_revision
 from gitops_rollout.reconcile.report import json_output
-from gitops_rollout.service.history.events import Event, read_events
-from gitops_rollout.service.history.output_history import fetch_output_history, read_recorded_workload
-from gitops_rollout.service.history.reviews import with_reviews
-from gitops_rollout.service.pipeline.connections import connect_forge
+from gitops_rollout.service.history.events import DEFAULT_LIMIT
+from gitops_rollout.service.history.output_history import (
+    fetch_output_history,
+    list_deleted_workloads,
+    read_recorded_workload,
+)
+from gitops_rollout.service.history.revisions import list_revisions
+from gitops_rollout.service.history.since import parse_since
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import kinds_of, workload_ref
 from gitops_rollout.workloads.revisions.record import Revision, build_copy
 
 
-@with_workload
-def history(
-    aim: SelectedWorkload,
-    show: Annotated[str | None, typer.Option("--show", help="Print the spec of this revision")] = None,
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HistoryOptions:
+    workload: Annotated[
+        str | None, typer.Argument(help="A workload, also a deleted one: chat or ms/chat (default: all)")
+    ] = None
+    namespace: Namespace = None
+    since: Annotated[
+        str | None,
+        typer.Option(
+            "--since", metavar="TIME", help="List all events since 7d, yesterday or 2027-01-05 14:00"
+        ),
+    ] = None
+    limit: Annotated[
+        int | None,
+        typer.Option(
+            "--limit",
+            min=0,
+            help=f"The most events; 0 for all (default: {DEFAULT_LIMIT}, or all with --since)",
+        ),
+    ] = None
+    show: Annotated[str | None, typer.Option("--show", help="Print the spec of this revision")] = None
     diff: Annotated[
         tuple[str, str] | None, typer.Option("--diff", help="Show the changes from one revision to another")
-    ] = None,
-    form: FormatOption = OutputFormat.TEXT,
-) -> None:
-    """List the revisions of a workload, newest first, and who did what when.
+    ] = None
+    form: FormatOption = OutputFormat.TEXT
+    verbose: Annotated[bool, typer.Option("--verbose", "-v", help="Add the service's routine commits")] = (
+        False
+    )
+
+    def build_query(self) -> AuditQuery:
+        """Raises BadSettings for options that would have no effect."""
+        if self.show is not None or self.diff is not None:
+            if self.workload is None:
+                raise BadSettings("--show and --diff need a workload, as in: history chat --show 2")
+            if self.since is not None or self.limit is not None or None not in (self.show, self.diff):
+                raise BadSettings(
+                    "--show and --diff list no events: use one of them, without --since or --limit"
+                )
+        with parsing_option("--since"):
+            since = None if self.since is None else parse_since(self.since, datetime.now(UTC))
+        limit = DEFAULT_LIMIT if self.limit is None and since is None else self.limit or None
+        return AuditQuery(self.namespace or "", "", since, limit, with_routine=self.verbose)
+
+
+@with_all_pipelines
+@with_options(HistoryOptions)
+def history(where: Sequence[SelectedPipeline], options: HistoryOptions) -> None:
+    """List who decided what and why, newest first: for all workloads, or for one with its revisions.
+
+    The events are changes in the source, approvals, commands, manual edits, and the service's own steps and
+    rollbacks. A time without a zone is local.
 
     `--show`, `--diff`, `render --revision` and `rollback --to` take a revision's number, its name, or a
     unique prefix of its name.
+
+    Examples:
+      gitops-rollout history --since 7d
+      gitops-rollout history chat --diff 1 2
     """
-    published = _read_published_state(aim)
-    if show is not None:
-        shown = require_revision(published, show)
-        _print_document(shown.text, form)
-        _print_config_maps(aim, shown, form)
+    query = options.build_query()
+    if options.workload is None:
+        _show_all_workloads(where, query, options.form)
         return
-    if diff is not None:
-        impact = compare_revisions(_workload_kind(aim), published, *diff)
-        if form is OutputFormat.JSON:
-            compared = {**json_output.key_json(aim.key), "from": diff[0], "to": diff[1]}
-            console.show_json({**compared, **json_output.impact_json(impact)})
-        else:
-            console.out.print(f"[bold]{workload_ref(aim.key)}[/]: {console.verdict_markup(impact.verdict)}")
-            console.show_impact(impact)
+    aim = find_one(where, options.workload, options.namespace, or_deleted=True)
+    if options.show is not None:
+        shown = require_revision(_read_last_state(aim)[0], options.show)
+        _print_document(shown.text, options.form)
+        _print_config_maps(aim, shown, options.form)
+    elif options.diff is not None:
+        _show_comparison(aim, options.diff, options.form)
+    else:
+        _show_workload(aim, replace(query, namespace=aim.key.namespace, name=aim.key.name), options.form)
+
+
+def _show_all_workloads(where: Sequence[SelectedPipeline], query: AuditQuery, form: OutputFormat) -> None:
+    """A pipeline that cannot be read does not hide the others."""
+    found, errors = {}, {}
+    for selected in where:
+        try:
+            found[selected.pipeline.name] = read_audit_events(selected, query)
+        except RolloutError as error:
+            if len(where) == 1:
+                raise
+            errors[selected.pipeline.name] = error
+    if found:
+        _print_log(AuditLog.merge(found, query.limit), query, form, {}, names_pipelines=len(where) > 1)
+    for name, failure in errors.items():
+        show_pipeline_error(name, failure)
+    if errors:
+        console.show_message("error:", f"the events of {', '.join(errors)} are missing")
+        raise typer.Exit(ExitCode.FAILED)
+
+
+def _show_workload(aim: SelectedWorkload, query: AuditQuery, form: OutputFormat) -> None:
+    found = read_audit_events(aim.selected_pipeline, query)
+    log = AuditLog.merge({aim.selected_pipeline.pipeline.name: found}, query.limit)
+    try:
+        published, is_deleted = _read_last_state(aim)
+    except Refused:
+        if found.events and form is OutputFormat.TEXT:  # they show who has damaged its record
+            show_audit_log(log, query, names_pipelines=False)
+        raise
+    rows = list_revisions(published, found.events)
+    if form is OutputFormat.TEXT:
+        show_revisions(rows, published.history, is_deleted=is_deleted)
+    _print_log(
+        log, query, form, {**json_output.key_json(aim.key), "deleted": is_deleted, "revisions": [*rows]}
+    )
+
+
+def _print_log(
+    log: AuditLog, query: AuditQuery, form: OutputFormat, head: Object, *, names_pipelines: bool = False
+) -> None:
+    if form is OutputFormat.TEXT:
+        show_audit_log(log, query, names_pipelines=names_pipelines)
         return
-    rows, audit_events = json_output.history_json(published), _read_events(aim)
+    events: list[Json] = [{"pipeline": pipeline, **event.to_json()} for pipeline, event in log.entries]
+    console.show_json({**head, "events": events, "olderEvents": log.has_older})
+    if log.has_older:
+        console.show_message("note", describe_end(log, query))
+
+
+def _show_comparison(aim: SelectedWorkload, revisions: tuple[str, str], form: OutputFormat) -> None:
+    impact = compare_revisions(_workload_kind(aim), _read_last_state(aim)[0], *revisions)
     if form is OutputFormat.JSON:
-        entries = [event.to_json() for event in audit_events]
-        console.show_json({**json_output.key_json(aim.key), "revisions": [*rows], "events": [*entries]})
-        return
-    show_history(published, audit_events)
+        compared = {**json_output.key_json(aim.key), "from": revisions[0], "to": revisions[1]}
+        console.show_json({**compared, **json_output.impact_json(impact)})
+    else:
+        console.out.print(f"[bold]{workload_ref(aim.key)}[/]: {console.verdict_markup(impact.verdict)}")
+        console.show_impact(impact)
 
 
-_MAX_EVENTS = 30
-"""The number of most recent events that `history` lists."""
-
-
-def _read_events(target: SelectedWorkload) -> list[Event]:
-    """Read the workload's recent events, and add their approvers from the forge if there is one."""
-    settings, pipeline = target.selected_pipeline.settings, target.selected_pipeline.pipeline
-    with open_for_reading(target.selected_pipeline) as runner, console.spinner("Reading the history"):
-        output_history = fetch_output_history(runner)
-        recent = (
-            list(read_events(output_history, target.key, _MAX_EVENTS)) if output_history is not None else []
-        )
-    if pipeline.forge is None:
-        return recent
-    with closing(connect_forge(pipeline.forge, pipeline.output.branch, settings.timeout)) as forge:
-        recent, failure = with_reviews(recent, forge)
-    if failure:
-        console.err.print(escape(f"Approvers are unknown, because the forge cannot be read: {failure}"))
-    return recent
+def _read_last_state(aim: SelectedWorkload) -> tuple[PublishedState, bool]:
+    """Return the workload's last published state, and whether it has been deleted since."""
+    with open_for_reading(aim.selected_pipeline) as runner:
+        if (current := fetch_output_history(runner)) is not None:
+            deleted = list_deleted_workloads(current.output, current.root, current.head, aim.key.name)
+            last = replace(current, head=deleted.get(aim.key, current.head))
+            if (published := read_recorded_workload(last, aim.key)) is not None:
+                return published, aim.key in deleted
+    raise _unpublished_error(aim)
 
 
 @with_workload
@@ -211,9 +305,13 @@ def _read_published_state(target: SelectedWorkload) -> PublishedState:
         output_history = fetch_output_history(runner)
         published = read_recorded_workload(output_history, target.key) if output_history is not None else None
     if published is None:
-        status_command = f"gitops-rollout status{target.selected_pipeline.cli_options}"
-        raise Refused(f"{workload_ref(target.key)} is not published; to list the workloads: {status_command}")
+        raise _unpublished_error(target)
     return published
+
+
+def _unpublished_error(target: SelectedWorkload) -> Refused:
+    status_command = f"gitops-rollout status{target.selected_pipeline.cli_options}"
+    return Refused(f"{workload_ref(target.key)} is not published; to list the workloads: {status_command}")
 
 
 def _workload_kind(target: SelectedWorkload) -> Kind:

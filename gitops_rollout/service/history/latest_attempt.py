@@ -38,6 +38,8 @@ class Attempt:
     """The checks that can be plotted, because some pod exports their metrics."""
     failed_check: str = ""
     """The name and the measurement of the check that ended it, as `name: measurement`."""
+    is_completed: bool = False
+    """Whether the candidate has become stable."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,9 +54,10 @@ def find_latest_attempt(kind: Kind, published: PublishedState, states: Iterable[
     `states` are the versions of its rollout file, newest first. They are read only as far as necessary.
     """
     current = published.file.state
-    revision = current.candidate or current.offered or _rejected_revision(current) or current.stable
-    attempt_states, end_state = _find_attempt_states(states, revision)
-    if not attempt_states or published.history.get(revision) is None:
+    pending = current.candidate or current.offered or _rejected_revision(current)
+    attempt_states, end_state = _find_attempt_states(states, pending)
+    revision = attempt_states[-1].candidate if attempt_states else None
+    if revision is None or published.history.get(revision) is None:
         return None
 
     last_state = attempt_states[-1]
@@ -62,7 +65,7 @@ def find_latest_attempt(kind: Kind, published: PublishedState, states: Iterable[
     ended = _changed_at(end_state) if end_state is not None else None
     reached_steps = _list_reached_steps(kind, attempt_states)
     runs = _list_check_runs(kind, published, attempt_states[0], reached_steps, ended)
-    rejection = current.rejected
+    rejection = current.rejected or (end_state.rejected if end_state is not None else None)
     return Attempt(
         candidate=revision,
         stable=last_state.stable,
@@ -72,18 +75,23 @@ def find_latest_attempt(kind: Kind, published: PublishedState, states: Iterable[
         definitions=tuple(run.check for run in runs),
         checks=tuple(run for run in runs if not why_unmeasurable(run.check, run.subject)),
         failed_check=rejection.said if rejection is not None and rejection.revision == revision else "",
+        is_completed=revision == current.stable,
     )
 
 
-def _find_attempt_states(newest_first: Iterable[State], revision: str) -> tuple[list[State], State | None]:
-    """Return the states of the revision's latest attempt, oldest first, and the state that ended it."""
+def _find_attempt_states(
+    newest_first: Iterable[State], revision: str | None
+) -> tuple[list[State], State | None]:
+    """Return the states of the latest attempt, oldest first, and the state that ended it.
+
+    With a `revision`, only an attempt of that revision counts.
+    """
     states = iter(newest_first)
     end_state = None
-    # Go back to the last state in which the revision was rolling out.
     for state in states:
-        if _is_rolling_out(state, revision):
-            return _read_back_to_start(state, states, revision), end_state
-        if revision not in (state.candidate, state.stable, _rejected_revision(state)):
+        if state.candidate and _is_rolling_out(state, revision or state.candidate):
+            return _read_back_to_start(state, states, state.candidate), end_state
+        if revision and revision not in (state.candidate, state.stable, _rejected_revision(state)):
             break  # the revision has not taken a step since it was last proposed
         end_state = state
     return [], None

@@ -14,10 +14,12 @@ from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.controller_version import ControllerVersions
 from gitops_rollout.infra.ports import Repository
+from gitops_rollout.output.listing import Output, read_workload_kind
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.published_state import read_published_state
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.service.pipeline.connections import (
     commit_identity,
     open_output_for_reading,
@@ -88,3 +90,15 @@ def read_recorded_workload(history: OutputHistory, key: WorkloadKey) -> Publishe
     if isinstance(published, Problem):
         raise Refused(f"{workload_ref(key)}: {published}")
     return published if isinstance(published, PublishedState) else None
+
+
+def list_deleted_workloads(output: Repository, root: str, head: str, name: str) -> dict[WorkloadKey, str]:
+    """Return the workloads of this name that are no longer published, each with its last commit."""
+    deleted = {}
+    for path, commit in output.removed_on_first_parent(head, root, NAME).items():
+        namespace, _, rest = path.removeprefix(f"{root}/" if root else "").partition("/")
+        if rest == f"{name}/{NAME}" and output.tree(head, path) is None:
+            last = output.info(commit).parents[0]
+            if kind := read_workload_kind(Output(output, last, root), namespace, name):
+                deleted[WorkloadKey(namespace, kind, name)] = last
+    return deleted

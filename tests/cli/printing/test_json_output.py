@@ -83,7 +83,7 @@ def test_command_returns_its_result_and_the_following_pass(offered: Team, orders
 def test_a_history_has_these_keys(offered: Team) -> None:
     offered("once")
     output = offered.json("history", *CHAT)
-    assert set(output) == KEY | {"revisions", "events"}
+    assert set(output) == KEY | {"revisions", "events", "olderEvents", "deleted"}
     assert [set(revision) for revision in output["revisions"]] == [REVISION, REVISION]
     assert [revision["role"] for revision in output["revisions"]] == ["offered", "stable"]
 

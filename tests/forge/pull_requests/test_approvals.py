@@ -215,10 +215,10 @@ def test_history_names_approver_and_merger_under_every_merge_style(team, tmp_pat
     eventually(lambda: team.poll() is not None and not team.requests())
 
     events, warning = merge_history(team, tmp_path)
-    assert ([event["who"] for event in events], warning) == (["mel, approved by ana"] * 10, "")
+    assert ([event["who"] for event in events], warning) == (["mel, approved by ana"] * 5, "")
     assert len({event["merge"]["url"] for event in events}) == 5
 
     team.on.token.write_text("revoked")
     events, warning = merge_history(team, tmp_path)
-    assert [event["who"].endswith("approvers unknown") for event in events] == [True] * 10
+    assert [event["who"].endswith("approvers unknown") for event in events] == [True] * 5
     assert "Approvers are unknown" in warning
