@@ -23,4 +23,5 @@ def open_tab() -> Iterator[Page]:
         sync_playwright() as driver,
         closing(driver.chromium.launch(executable_path=executable, args=flags)) as browser,
     ):
-        yield browser.new_page(ignore_https_errors=True)  # test servers use their own CA
+        # Test servers use their own CA. Only an explicit context can open further tabs.
+        yield browser.new_context(ignore_https_errors=True).new_page()

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import replace
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
@@ -65,6 +66,7 @@ def serve_dashboard(team: Team) -> Iterator[DashboardServer]:
     board, liveness = StatusBoard(), Liveness()
     with open_pipeline(config, pipeline) as runner:
         board.record_pass(runner.status(datetime.now(UTC)))
+    config = replace(config, interval=3600)  # no further pass runs
     dashboard = Dashboard(
         board, lambda _, head: open_output_history(config, pipeline, head), LiveData(board, lambda: config)
     )

@@ -5,5 +5,6 @@ Start at `Dashboard` in `routes`. Passes write a `Row` (`rows`) per workload to 
 output branch, and `live_data` reads pods and check series through a cache. `overview` and `rollout_page`
 arrange that data for the Jinja templates in templates/, which `pages` renders.
 
+`notices` has the problems that belong to no row, and `freshness` tells an open page whether it is current.
 `packed_report` keeps reports small in memory. `wording` has the phrases shared with the notifications.
 """

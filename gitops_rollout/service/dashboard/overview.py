@@ -2,14 +2,18 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from urllib.parse import urlencode
 
 from gitops_rollout.api.json_values import parse_natural
 from gitops_rollout.api.pipeline_graph import After
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.reconcile.report.pass_report import ROUTINE_NOTES
 from gitops_rollout.reconcile.report.pipeline_groups import group_places
 from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.reconcile.report.revision_rows import RevisionRow
 from gitops_rollout.service.dashboard.rows import NOT_OBSERVED, Row
+from gitops_rollout.service.dashboard.wording import describe_decision, describe_open_gate
 
 PAGE_SIZE = 100
 _TILES = {
@@ -64,9 +68,26 @@ class Filter:
         if not self.q:
             return True
         objects = (text for revision in row.published for text in (revision.object, *revision.images))
-        texts = (row.place, row.typed, row.state, row.health, row.cause, row.stable, row.candidate, *objects)
+        problems = map(str, (*row.problem_details, *row.warning_details))
+        texts = (
+            *(row.place, row.typed, f"{row.namespace}/{row.name}", row.key.kind, row.state, row.health),
+            *(row.shown_health.replace("-", " "), row.cause, describe_decision(row), describe_open_gate(row)),
+            *(row.stable, row.candidate, row.change.summary if row.change else ""),
+            f"step {row.position}" if row.position else "",
+            "pull request" if row.link else "",
+            *(_describe_size(revision) for revision in row.published),
+            *objects,
+            *problems,
+        )
         haystack = " ".join(texts).lower()
         return all(word in haystack for word in self.q.lower().split())
+
+
+def _describe_size(revision: RevisionRow) -> str:
+    ready = "published" if revision.ready_pods is None else f"{revision.ready_pods}/{revision.pods} ready"
+    traffic = "no route" if revision.traffic is None else f"{revision.traffic}% of traffic"
+    pods = "autoscaled" if revision.pods is None else f"{revision.pods} {ready}"
+    return f"{pods} {traffic}" if revision.role == "candidate" else pods
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +105,8 @@ class Overview:
     """Like `pipelines`, those of all rows; empty if there is no workload."""
     followers: frozenset[str] = frozenset()
     """The places of the rows that continue the workload above them, in a later pipeline."""
+    warnings: Mapping[Problem, Sequence[Row]] = field(default_factory=dict)
+    """Each warning of the selected rows, on any page, with the rows that have it."""
 
 
 def group_rows(rows: Sequence[Row], after: After) -> dict[str, list[Row]]:
@@ -96,17 +119,27 @@ def group_rows(rows: Sequence[Row], after: After) -> dict[str, list[Row]]:
 
 
 def build_overview(rows: Sequence[Row], wanted: Filter, after: After | None = None) -> Overview:
-    """Select the rows to show, the worst health first. Within one health, they keep their order.
+    """Select the rows to show, in the order of `status`: the worst health first, and then by name.
 
     A workload's rows in the pipelines that `after` connects stay together, at the place of the worst.
     """
     selected = [row for row in rows if wanted.selects(row)]
     counts = Counter(row.shown_health for row in selected)
-    by_health = sorted(
-        filter(wanted.selects_health, selected), key=lambda row: [*_TILES].index(row.shown_health)
-    )
-    groups = group_rows(by_health, after or {})
-    listed = [*{member.place: member for row in by_health for member in groups[row.place]}.values()]
+    matching = [*filter(wanted.selects_health, selected)]
+    groups = group_rows(matching, after or {})
+
+    def position(row: Row) -> tuple[int, str, str, str, int]:
+        group = groups[row.place]
+        worst = min(member.health.rank for member in group)
+        index = [member.place for member in group].index(row.place)
+        return worst, group[0].namespace, group[0].name, group[0].pipeline, index
+
+    listed = sorted(matching, key=position)
+    warnings: dict[Problem, list[Row]] = {}
+    for row in listed:
+        for warning in row.warning_details:
+            if warning.code not in ROUTINE_NOTES:
+                warnings.setdefault(warning, []).append(row)
     pages = max(1, -(-len(listed) // PAGE_SIZE))
     page = min(pages, parse_natural(wanted.page) or 1)
     return Overview(
@@ -118,4 +151,5 @@ def build_overview(rows: Sequence[Row], wanted: Filter, after: After | None = No
         sorted({row.pipeline for row in rows}),
         sorted({row.namespace for row in rows}),
         frozenset(member.place for group in groups.values() for member in group[1:]),
+        warnings,
     )

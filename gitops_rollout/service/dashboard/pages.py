@@ -7,6 +7,7 @@ import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from functools import cache, partial
+from hashlib import sha256
 
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 from markupsafe import Markup
@@ -19,7 +20,13 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.output.render.diff_text import change_lines, component_line
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.report.summaries import plain_summary
-from gitops_rollout.service.dashboard.wording import describe_failing, describe_step_size
+from gitops_rollout.service.dashboard.wording import (
+    describe_decision,
+    describe_failing,
+    describe_images,
+    describe_open_gate,
+    describe_step_size,
+)
 from gitops_rollout.workloads.registry import kind_named
 
 
@@ -39,17 +46,16 @@ def _environment() -> Environment:
         "code": _link_code,
         "linked": _link_problem,
         "drawn": _trusted_svg,
-        "described": _revision_description,
+        "described": describe_images,
         "plural": plural,
         "timestamp": _timestamp,
         "sentence": _capitalize,
         "code_spans": _mark_code,
         "plain_summary": plain_summary,
         "with_images": _add_images,
-        "short_merge": partial(
-            re.sub, r"^Merge (?:branch )?\S+/gate/\S+/\d+-(\S+)-\w+\b.*", r"Merge gate \1"
-        ),
-        "without_badge": partial(re.sub, r"^needs approval: ", "next: "),
+        "decision": describe_decision,
+        "open_gate": describe_open_gate,
+        "digest": lambda text: sha256(text.encode()).hexdigest()[:12],
         "timed": _mark_times,
         "kind": lambda short: getattr(kind_named(short), "kind", short),
         "without_mail": partial(re.sub, r" <[^<>]*>", ""),
@@ -87,16 +93,11 @@ def _trusted_svg(svg: str) -> Markup:
     return Markup(svg)  # noqa: S704
 
 
-def _revision_description(label: str) -> str:
-    """Return the images in a label such as `r4f… (vllm:0.10.2, commit 8a…)`."""
-    return label.partition(" (")[2].removesuffix(")").split(", commit ")[0]
-
-
 def _add_images(text: str, labels: Mapping[str, str]) -> str:
     """Add its images to each revision id in a text."""
 
     def describe(word: re.Match[str]) -> str:
-        images = _revision_description(labels.get(word[0], ""))
+        images = describe_images(labels.get(word[0], ""))
         return f"{word[0]} ({images})" if images else word[0]
 
     return re.sub(r"[\w-]++(?! \()", describe, text)

@@ -17,19 +17,20 @@ from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.timeline.rows import Timeline, TimelineRow
 from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.preview.diff.revisions import compare_revisions
-from gitops_rollout.reconcile.report.json_output import history_json
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
-from gitops_rollout.service.history.events import Event, read_events
+from gitops_rollout.service.history.events import DEFAULT_LIMIT, EventList, read_events, select_events
 from gitops_rollout.service.history.latest_attempt import Attempt, find_latest_attempt
 from gitops_rollout.service.history.output_history import OutputHistory, read_recorded_workload
+from gitops_rollout.service.history.revisions import list_revisions
 from gitops_rollout.service.history.rollout_timeline import IDLE, read_rollout_timeline
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.describe import describe_revisions
 
-_MAX_EVENTS = 30
 DONE, NOW, NEXT = "done", "now", "next"
 _MAX_COLUMNS = 24
+_ROUTINE_PER_EVENT = 5
+"""An autoscaled workload can have thousands of routine commits, and every refresh would read them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,12 +61,12 @@ class RolloutDetail:
     new: str
     impact: Impact | None
     """The changes from revision `old` to `new`; None if they are the same revision."""
-    events: tuple[Event, ...]
+    events: EventList
     steps: tuple[Step, ...] = ()
     """The steps of the rollout that is proposed or running, or else of the latest attempt."""
     attempt: Attempt | None = None
-    can_roll_back: bool = False
-    """Whether no rollout is running, and an earlier stable revision is recorded."""
+    rollback_target: str = ""
+    """The previous stable revision, if it is recorded and no rollout is running."""
 
 
 def read_rollout_detail(
@@ -74,6 +75,7 @@ def read_rollout_detail(
     compared: tuple[str, str] | None,
     *,
     forward: bool = False,
+    event_limit: int = DEFAULT_LIMIT,
 ) -> RolloutDetail | None:
     """Read one rollout, or return None if it is not published.
 
@@ -87,30 +89,37 @@ def read_rollout_detail(
         return None
     state, profile = published.file.state, select_profile(location.kind, published)
     kind = profile.under(state.strategy)
-    old, new = compared or _default_comparison(published, forward=forward)
     names = describe_revisions(published.history, [revision.id for revision in published.history])
     chart = _build_timeline_chart(read_rollout_timeline(output_history, key))
     states = (version.file.state for version in location.versions(output_history.head) if version.file)
     attempt = find_latest_attempt(profile, published, states)
+    old, new = compared or _default_comparison(published, attempt, forward=forward)
+    all_events = read_events(output_history, key.namespace, key.name)
+    events = select_events(all_events, event_limit, max_hidden=_ROUTINE_PER_EVENT * event_limit)
+    targets = (name for name in state.stables if published.history.get(name) and not state.veto_of(name))
     return RolloutDetail(
         stages=_stages(kind, state),
         picture=render_page("timeline.html", {"chart": chart, "names": names}) if chart else "",
-        revisions=tuple(history_json(published)),
+        revisions=tuple(list_revisions(published, events.events)),
         names=names,
         old=old,
         new=new,
         impact=compare_revisions(location.kind, published, old, new) if old != new else None,
-        events=tuple(read_events(output_history, key, _MAX_EVENTS)),
+        events=events,
         steps=_shown_steps(kind, state, attempt),
         attempt=attempt,
-        can_roll_back=state.candidate is None and any(map(published.history.get, state.stables)),
+        rollback_target=next(targets, "") if state.candidate is None else "",
     )
 
 
-def _default_comparison(published: PublishedState, *, forward: bool) -> tuple[str, str]:
+def _default_comparison(
+    published: PublishedState, attempt: Attempt | None, *, forward: bool
+) -> tuple[str, str]:
     """Return the revisions to compare. They are the same only if no other is recorded."""
     state, history = published.file.state, published.history
     upcoming = state.offered or state.candidate or (state.rejected and state.rejected.revision)
+    if not upcoming and attempt is not None and attempt.candidate != state.stable:
+        upcoming = attempt.candidate
     if upcoming and history.get(upcoming):
         return state.stable, upcoming
     others = (*state.stables, *(revision.id for revision in reversed(history.revisions)))

@@ -20,8 +20,11 @@ from gitops_rollout.reconcile.report.workload_view import StepState
 from gitops_rollout.service.dashboard.live_data import LOADING, CheckSeries
 from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail
 from gitops_rollout.service.dashboard.rows import Row
-from gitops_rollout.service.dashboard.wording import describe_next_action, list_commands
+from gitops_rollout.service.dashboard.wording import ABORT, APPROVE, describe_next_action, list_commands
+from gitops_rollout.service.history.events import Event
+from gitops_rollout.service.history.latest_attempt import Attempt
 
+ROLL_BACK = "Roll back"
 _MIN_LABEL_DISTANCE = 16
 _LARGEST = 1e300
 """Values are drawn within this bound, so that the arithmetic of the axis cannot overflow."""
@@ -184,11 +187,31 @@ class RolloutPage:
     detail: RolloutDetail | None = None
     series: Sequence[CheckSeries] = ()
     cli_options: str = ""
+    pull_requests_url: str = ""
+    """The forge's list of pull requests; empty without a forge."""
 
     @property
     def is_completed(self) -> bool:
         """Return whether the steps and checks are those of the rollout that made the stable revision."""
-        return self.detail is not None and self.detail.attempt is not None and self.row.change is None
+        return self.past_attempt is not None and self.past_attempt.is_completed
+
+    @property
+    def past_attempt(self) -> Attempt | None:
+        """Return the attempt that the page shows, if nothing is proposed, running or rejected now."""
+        return self.detail.attempt if self.detail is not None and self.row.change is None else None
+
+    @property
+    def stop(self) -> Event | None:
+        """Return the latest stop of the revision whose steps the page shows."""
+        attempt = self.detail.attempt if self.detail is not None else None
+        if self.detail is None or attempt is None or self.stopped_at is None:
+            return None
+        events = self.detail.events.events
+        return next((event for event in events if event.stop and event.revision == attempt.candidate), None)
+
+    @property
+    def events_command(self) -> str:
+        return f"gitops-rollout history {self.row.typed}{self.cli_options} --limit 0"
 
     @property
     def stopped_at(self) -> int | None:
@@ -252,15 +275,27 @@ class RolloutPage:
 
     @property
     def commands(self) -> list[tuple[str, str]]:
-        """Return the commands that apply now, each with a label."""
-        if self.detail is not None and self.detail.can_roll_back and self.row.waiting is None:
-            return [("Roll back", f"gitops-rollout rollback {self.row.typed}{self.cli_options}")]
-        return list_commands(self.row)
+        """Return the commands that apply now, each with a label. Each works as it is pasted."""
+        row, target = self.row, self.detail.rollback_target if self.detail is not None else ""
+        # The branch's protection may refuse that command, even if this replica has no link to offer.
+        commands = [pair for pair in list_commands(row) if pair[0] != APPROVE or not self.pull_requests_url]
+        if row.due_rollback is not None:
+            return commands
+        has_failing_pods = any(pod.state is PodState.FAILING for pod in row.pods or ())
+        if target and (row.waiting is None or (has_failing_pods and ABORT not in dict(commands))):
+            commands.append(
+                (ROLL_BACK, f"gitops-rollout rollback {row.typed}{self.cli_options} --to {target}")
+            )
+        return [
+            (label, f'{command} --reason ""' if label in (ABORT, ROLL_BACK) else command)
+            for label, command in commands
+        ]
 
     @property
     def warnings(self) -> list[Problem]:
-        shown_elsewhere = ROUTINE_NOTES | {"WAITING_FOR_ROOM"}
-        return [note for note in self.row.warning_details if note.code not in shown_elsewhere]
+        return [
+            note for note in self.row.warning_details if note.code not in ROUTINE_NOTES | {"WAITING_FOR_ROOM"}
+        ]
 
     @property
     def notes(self) -> list[Problem]:

@@ -10,13 +10,14 @@ import json
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import asdict, dataclass
+from datetime import UTC, datetime
 from functools import cache
 from typing import Any
 
 from pydantic import TypeAdapter
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import HTMLResponse, JSONResponse, Response, StreamingResponse
+from starlette.responses import HTMLResponse, JSONResponse, PlainTextResponse, Response, StreamingResponse
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
@@ -24,8 +25,10 @@ from gitops_rollout import __version__
 from gitops_rollout.api.codes import EXPLANATION_SECTIONS, load_explanations
 from gitops_rollout.api.errors import Refused, RolloutError
 from gitops_rollout.api.json_values import Object, parse_natural
+from gitops_rollout.api.settings.integrations import ForgeKind
 from gitops_rollout.reconcile.report.json_output import impact_json
 from gitops_rollout.reconcile.report.reasons import Reason
+from gitops_rollout.service.dashboard.freshness import Freshness, read_freshness
 from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
 from gitops_rollout.service.dashboard.overview import Filter, build_overview, group_rows
 from gitops_rollout.service.dashboard.pages import render_page
@@ -33,7 +36,7 @@ from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, Stage
 from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.dashboard.status_board import StatusBoard
-from gitops_rollout.service.history.events import Event
+from gitops_rollout.service.history.events import DEFAULT_LIMIT, Event
 from gitops_rollout.service.history.output_history import OutputHistory
 from gitops_rollout.service.http.authentication import STILL_AUTHORIZED
 
@@ -51,6 +54,10 @@ SECURITY_HEADERS = {
 _POLL_SECONDS = 1.0
 _KEEPALIVE_POLLS = 15
 """After this many polls without a change, a comment is sent to keep the connection open."""
+_MAX_EVENTS = 500
+"""The most events on one page, which is rendered again at every refresh."""
+IS_STOPPING = "gitops_rollout.is_stopping"
+"""Key of the ASGI scope that holds a function which tells a long response to end."""
 _PATH_PARAMETERS = ("pipeline", "namespace", "kind", "name")
 _FAILURE_FIELDS = (
     "pipeline",
@@ -63,6 +70,10 @@ _FAILURE_FIELDS = (
     "workload",
     "since",
 )
+_EVENTS_PARAMETER = {
+    "description": f"The most events: {DEFAULT_LIMIT} unless it is a number, and {_MAX_EVENTS} at most",
+    "schema": {"type": "string"},
+}
 _REVISION_PARAMETER = {
     "description": "A revision to compare; by default stable and the new or else the previous one",
     "schema": {"type": "string"},
@@ -85,6 +96,7 @@ class Dashboard:
             Route("/", self.list_page),
             Route(f"/rollouts/{rollout_path}", self.rollout_page),
             Route("/codes/{code}", self.explanation_page),
+            Route("/stamp", self.stamp),
             Route("/events", self.events),
             Route("/api/v1/rollouts", self.list_json),
             Route(f"/api/v1/rollouts/{rollout_path}", self.rollout_json),
@@ -92,18 +104,21 @@ class Dashboard:
             Mount("/static", StaticFiles(packages=[("gitops_rollout.service.dashboard", "static")])),
         ]
 
-    def list_page(self, _request: Request) -> Response:
+    def list_page(self, request: Request) -> Response:
         """Render the rollouts that match the query parameters, failures first."""
-        overview = build_overview(self._rows(), Filter.from_query(_request.query_params), self.board.after)
+        freshness = self._freshness("")
+        overview = build_overview(self._rows(), Filter.from_query(request.query_params), self.board.after)
         context = {
+            "freshness": freshness,
             "overview": overview,
             "failures": self.board.current_failures(),
-            "unowned_roots": self.board.list_unowned_roots(),
+            "notices": self.board.current_notices(),
         }
         return HTMLResponse(render_page("rollouts.html", context), headers=SECURITY_HEADERS)
 
     def rollout_page(self, request: Request) -> Response:
         """Render one rollout. The query parameters `from` and `to` select the revisions to compare."""
+        freshness = self._freshness(_place(request))
         row, detail, error, status = self._load_row(request), None, "", 200
         try:
             detail = self._load_detail(request, row, forward=True)
@@ -113,13 +128,21 @@ class Dashboard:
             error, status = failure.detail, 200 if row.state == Reason.BLOCKED else failure.status_code
         shared = [failure for failure in self.board.failures.get(row.pipeline, ()) if not failure.workload]
         page = RolloutPage(
-            row, detail, self._series(row, detail), self.board.cli_options.get(row.pipeline, "")
+            row,
+            detail,
+            self._series(row, detail),
+            self.board.cli_options.get(row.pipeline, ""),
+            self._pull_requests_url(row),
         )
         is_ordered = any(self.board.after.values())
         context = {
+            "freshness": freshness,
             "page": page,
+            "notices": {row.pipeline: self.board.current_notices().get(row.pipeline, ())},
+            "older_events_url": _older_events_url(request),
             "group": group_rows(self._rows(), self.board.after).get(row.place, ()) if is_ordered else (),
             "error": error,
+            "shows_all_events": "events" in request.query_params,
             "failures": {row.pipeline: shared},
             "has_cluster": row.pipeline in self.board.unobserved,
         }
@@ -133,16 +156,47 @@ class Dashboard:
         context = {"code": code, "entry": load_explanations()[code], "parts": EXPLANATION_SECTIONS}
         return HTMLResponse(render_page("code.html", context), headers=SECURITY_HEADERS)
 
+    async def stamp(self, request: Request) -> Response:
+        """Tell an open page whether it is current. It needs no thread, so slow pages do not delay it."""
+        stamp = self._freshness(request.query_params.get("place", "")).stamp
+        return PlainTextResponse(stamp, headers=SECURITY_HEADERS)
+
+    def _freshness(self, place: str) -> Freshness:
+        if self.live is None:
+            return read_freshness(self.board, None, place, datetime.now(UTC))
+        return read_freshness(self.board, self.live.settings(), place, self.live.now())
+
+    def _pull_requests_url(self, row: Row) -> str:
+        pipelines = self.live.settings().pipelines if self.live else ()
+        forge = next((pipeline.forge for pipeline in pipelines if pipeline.name == row.pipeline), None)
+        if forge is None:
+            return ""
+        page = "-/merge_requests" if forge.kind is ForgeKind.GITLAB else "pulls"
+        return f"{forge.url}/{forge.repository}/{page}"
+
     def events(self, request: Request) -> Response:
         """Stream the board's changes as server-sent events, resuming after `Last-Event-ID`."""
         since = request.headers.get("last-event-id", "")
-        changes = _stream_changes(self.board, parse_natural(since), request.scope.get(STILL_AUTHORIZED))
+        is_authorized = request.scope.get(STILL_AUTHORIZED, lambda: True)
+        is_stopping = request.scope.get(IS_STOPPING, lambda: False)
+        changes = _stream_changes(
+            self.board, parse_natural(since), lambda: is_authorized() and not is_stopping()
+        )
         return StreamingResponse(changes, media_type="text/event-stream", headers=SECURITY_HEADERS)
 
     def list_json(self, _request: Request) -> Response:
         rows = [row.to_json() for row in self._rows()]
         failures = {"failing": self.board.failure_summaries(), "failures": self._failures_json()}
-        return _json_response({"version": self.board.version, **failures, "rollouts": rows})
+        notices = self._notices_json()
+        return _json_response({"version": self.board.version, **failures, **notices, "rollouts": rows})
+
+    def _notices_json(self) -> dict[str, list[Object]]:
+        listed: dict[str, list[Object]] = {"errors": [], "warnings": []}
+        for pipeline, notices in self.board.current_notices().items():
+            for notice in notices:
+                entry: Object = {"pipeline": pipeline, **asdict(notice.problem)}
+                listed["errors" if notice.is_refusal else "warnings"].append(entry)
+        return listed
 
     def rollout_json(self, request: Request) -> Response:
         """Return one rollout as JSON, with its steps, revisions, events, pods and check series."""
@@ -173,12 +227,11 @@ class Dashboard:
 
     def _load_row(self, request: Request) -> Row:
         """Return the row of the rollout in the URL. Raises HTTPException with 404."""
-        parameters = request.path_params
-        place = "/".join(parameters[name] for name in ("pipeline", "namespace", "kind", "name"))
-        observed = self.live.observed_rows([parameters["pipeline"]]) if self.live else None
-        row = self.board.row(place, observed)
+        observed = self.live.observed_rows([request.path_params["pipeline"]]) if self.live else None
+        row = self.board.row(_place(request), observed)
         if row is None:
-            raise HTTPException(404, "there is no such rollout")
+            hint = "If it was deleted, `gitops-rollout history` still has its past"
+            raise HTTPException(404, f"there is no such rollout. {hint}")
         return row
 
     def _load_detail(self, request: Request, row: Row, *, forward: bool = False) -> RolloutDetail | None:
@@ -190,7 +243,9 @@ class Dashboard:
         compared = (old, new) if old and new else None
         try:
             with self.open_history(row.pipeline, head) as output_history:
-                return read_rollout_detail(output_history, row.key, compared, forward=forward)
+                return read_rollout_detail(
+                    output_history, row.key, compared, forward=forward, event_limit=_event_limit(request)
+                )
         except Refused as error:
             raise HTTPException(404, str(error)) from None
         except RolloutError as error:
@@ -199,6 +254,21 @@ class Dashboard:
     def _series(self, row: Row, detail: RolloutDetail | None) -> tuple[CheckSeries, ...]:
         attempt = detail.attempt if detail is not None else None
         return self.live.check_series(row, attempt) if self.live and attempt else ()
+
+
+def _place(request: Request) -> str:
+    return "/".join(request.path_params[name] for name in _PATH_PARAMETERS)
+
+
+def _event_limit(request: Request) -> int:
+    return min(parse_natural(request.query_params.get("events", "")) or DEFAULT_LIMIT, _MAX_EVENTS)
+
+
+def _older_events_url(request: Request) -> str:
+    """Return the link to this page with more events; empty if it has the most."""
+    limit = _event_limit(request)
+    url = request.url.include_query_params(events=min(4 * limit, _MAX_EVENTS))
+    return f"?{url.query}#history" if limit < _MAX_EVENTS else ""
 
 
 def error_response(request: Request, error: Exception) -> Response:
@@ -226,37 +296,36 @@ def _json_response(value: Mapping[str, object], status: int = 200) -> Response:
 
 def _detail_json(details: RolloutDetail | None) -> dict[str, object]:
     if details is None:
-        return {"steps": [], "revisions": [], "events": [], "comparison": None}
+        return {"steps": [], "revisions": [], "events": [], "olderEvents": False, "comparison": None}
     compared = (
         {"from": details.old, "to": details.new, **impact_json(details.impact)} if details.impact else None
     )
     return {
         "steps": [asdict(stage) for stage in details.stages],
         "revisions": list(details.revisions),
-        "events": [event.to_json() for event in details.events],
+        "events": [event.to_json() for event in details.events.events],
+        "olderEvents": details.events.has_older,
         "comparison": compared,
     }
 
 
-# Server-sent events that tell an open dashboard page to refresh. The stream polls the version of the
-# `StatusBoard`. An event carries only the paths of the rollouts that changed, not their data.
+# Server-sent events for clients of the API. The stream polls the version of the `StatusBoard`. An event
+# carries only the paths of the rollouts that changed, not their data.
 
 
-def _stream_changes(
-    board: StatusBoard, since: int | None, authorized: Callable[[], bool] | None = None
-) -> AsyncIterator[str]:
-    """Yield an event for each change after `since` (None: from now on), until the token is revoked."""
+def _stream_changes(board: StatusBoard, since: int | None, goes_on: Callable[[], bool]) -> AsyncIterator[str]:
+    """Yield an event for each change after `since` (None: from now on)."""
     # Read the version before the response starts: a generator would read it after the headers are sent,
     # and miss a change in between.
-    return _events_after(board, board.version if since is None else min(since, board.version), authorized)
+    return _events_after(board, board.version if since is None else min(since, board.version), goes_on)
 
 
 async def _events_after(
-    board: StatusBoard, sent_version: int, authorized: Callable[[], bool] | None
+    board: StatusBoard, sent_version: int, goes_on: Callable[[], bool]
 ) -> AsyncIterator[str]:
     yield f"retry: 3000\nid: {sent_version}\n\n"
     idle = 0
-    while authorized is None or authorized():
+    while goes_on():
         if board.version == sent_version:
             idle += 1
             if idle % _KEEPALIVE_POLLS == 0:
@@ -292,6 +361,7 @@ def _openapi_document() -> dict[str, Any]:
                         for name in _PATH_PARAMETERS
                     ),
                     *({"name": name, "in": "query", **_REVISION_PARAMETER} for name in ("from", "to")),
+                    {"name": "events", "in": "query", **_EVENTS_PARAMETER},
                 ],
             },
         },
@@ -326,9 +396,13 @@ def _schemas() -> dict[str, Any]:
     schemas["Rollout"]["required"].append("href")
     strings = {"type": "object", "additionalProperties": {"type": "string"}}
     listed = {"version": {"type": "integer"}, "failing": strings, "rollouts": _array_of("Rollout")}
+    located = {name: {"type": "string"} for name in ("pipeline", "file", "path", "code", "message")}
+    problems = {"type": "array", "items": _object({**located, "document": {"type": "integer"}})}
+    listed |= {"errors": problems, "warnings": problems}
     schemas["Rollouts"] = _object({**listed, "failures": _array_of("Failure")})
     detail = {"steps": _array_of("Step"), "revisions": _array_of("Revision"), "events": _array_of("Event")}
     detail |= {"failures": _array_of("Failure"), "series": _array_of("CheckSeries")}
+    detail["olderEvents"] = {"type": "boolean"}
     detail |= {name: schemas["Rollout"]["properties"].pop(name) for name in ("pods", "output")}
     compared = {"type": ["object", "null"], "description": "The changes from revision `from` to `to`"}
     schemas["Detail"] = {"allOf": [_ref("Rollout"), _object({**detail, "comparison": compared})]}

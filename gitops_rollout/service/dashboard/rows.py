@@ -21,6 +21,8 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.external_checks import CheckState, ExternalCheck
 from gitops_rollout.planner.state.facts import ContainerOutput, FactType, ObservedPod
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.reconcile.report.check_rows import CheckRow
 from gitops_rollout.reconcile.report.conditions import describe_awaited
 from gitops_rollout.reconcile.report.due_rollback import DueRollback
@@ -68,6 +70,16 @@ class ExternalVerdict:
     at: str = ""
     is_probe: bool = False
     samples: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """The `abort` or `rollback` in effect. `revision` is the aborted one, or the rollback's target."""
+
+    command: str
+    revision: str
+    by: str
+    reason: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +140,9 @@ class Row:
     """The source's other revisions that wait for an earlier pipeline or for this rollout."""
     counterparts: Annotated[SkipJsonSchema[tuple[Place, ...]], Field(exclude=True)] = ()
     due_rollback: DueRollback | None = None
+    decision: Decision | None = None
+    open_gate: str = ""
+    """The name of the gate that can be merged now; empty if there is none."""
 
     @property
     def place(self) -> str:
@@ -143,6 +158,12 @@ class Row:
     def shown_health(self) -> str:
         """Return the health for the pages, which call a workload healthy only if its pods were read."""
         return NOT_OBSERVED if self.health is Health.HEALTHY and self.pods is None else self.health.value
+
+    @property
+    def began(self) -> str:
+        """Return when `cause` began, if known. A fault has nothing to do with the start of the wait."""
+        is_fault = self.health in (Health.FAILED, Health.WARNING)
+        return self.since or ("" if is_fault or self.waiting is None else self.waiting.since)
 
     @property
     def sort_key(self) -> tuple[int, str, str, str]:
@@ -216,6 +237,8 @@ def build_row(
         queued=view.queued,
         counterparts=report.counterparts,
         due_rollback=report.due,
+        decision=_find_decision(report, state) if state is not None else None,
+        open_gate=view.open_gate,
     )
 
 
@@ -228,6 +251,22 @@ def with_failures(row: Row, failures: Sequence[Failure]) -> Row:
     healthy = WorkloadReport(row.key)
     diagnosis = diagnose(Evidence(healthy, Reason.STABLE, (), (), failures, datetime.now(UTC)))
     return replace(row, **diagnosis._asdict()) if diagnosis.health.rank < row.health.rank else row
+
+
+def _find_decision(report: WorkloadReport, state: State) -> Decision | None:
+    rejected = state.rejected
+    if rejected is not None and rejected.why == "aborted":
+        veto = state.veto_of(rejected.revision)
+    elif state.held is not None or (state.candidate is not None and state.veto_of(state.stable)):
+        veto = next((veto for veto in reversed(state.vetoes) if veto.command == "rollback"), None)
+    else:
+        veto = state.veto_of(state.candidate) if state.phase is RolloutPhase.ROLLING_BACK else None
+    target = state.held.revision if state.held is not None else state.offered or state.stable
+    if veto is None:
+        is_held = state.held is not None and rejected is None
+        return Decision("rollback", _revision_label(report, target), "", "") if is_held else None
+    revision = target if veto.command == "rollback" else veto.revision
+    return Decision(veto.command, _revision_label(report, revision), veto.by, veto.reason)
 
 
 def _web_url(url: str) -> str:

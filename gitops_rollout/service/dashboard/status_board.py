@@ -17,14 +17,15 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.report.failures import failures_of
-from gitops_rollout.reconcile.report.pass_report import ROOT_UNOWNED, Report, WorkloadReport
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.report.printed_commands import complete_commands
 from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.service.dashboard.notices import Notice, PipelineNotices
 from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import PASS_DUE, Row, build_row, with_failures
 
 _MAX_CHANGES = 1_000
-"""The number of recent changes kept for browsers that reconnect to the event stream."""
+"""The number of recent changes kept for clients that reconnect to the event stream."""
 
 ObservedRows = Mapping[str, Row]
 """By `Row.place`, the rows that replace the board's because they also have the workload's pods."""
@@ -55,8 +56,12 @@ class StatusBoard:
     """Pipeline → the rows of `unobserved` workloads whose outage has begun or ended since their last pass."""
     after: After = field(default_factory=dict)
     """Pipeline → its setting `after`."""
-    unowned_roots: dict[str, tuple[Problem, ...]] = field(default_factory=dict)
-    """Pipeline → its warnings about folders of the output branch that no pipeline writes."""
+    notices: dict[str, PipelineNotices] = field(default_factory=dict)
+    """By pipeline."""
+    passed_at: dict[str, datetime] = field(default_factory=dict)
+    """Pipeline → the end of its last successful pass."""
+    _changed_in: dict[str, int] = field(default_factory=dict)
+    """The version of each row's last change, by `Row.place`. The empty key stands for all rows."""
 
     def record_pass(
         self, report: Report, options: str = "", *, has_cluster: bool = False, tense: Tense = Tense.DID
@@ -71,9 +76,11 @@ class StatusBoard:
         self.set_failures(report.pipeline, failures_of(report))
         with self._lock:
             self.pass_errors.pop(report.pipeline, None)
-            unowned = tuple(warning for warning in report.warnings if warning.code == ROOT_UNOWNED)
-            if unowned != self.unowned_roots.get(report.pipeline, ()):
-                self.unowned_roots[report.pipeline] = unowned
+            if report.watched_commit_at is None:
+                self.passed_at[report.pipeline] = datetime.now(UTC)
+            before = self.notices.get(report.pipeline, PipelineNotices())
+            after = self.notices[report.pipeline] = before.after(report)
+            if after.shown != before.shown:
                 self._record_change("")
             if report.idle:
                 return
@@ -142,9 +149,16 @@ class StatusBoard:
         with self._lock:
             return dict(sorted(self.failures.items()))
 
-    def list_unowned_roots(self) -> list[Problem]:
+    def current_notices(self) -> dict[str, tuple[Notice, ...]]:
+        """Return the notices by pipeline, sorted by name."""
         with self._lock:
-            return list(dict.fromkeys(warning for found in self.unowned_roots.values() for warning in found))
+            return {name: self.notices[name].shown for name in sorted(self.notices)}
+
+    def version_of(self, place: str) -> int:
+        """Return a number that changes with a row or with any pipeline; without a place, with anything."""
+        if place not in self.rows:
+            return self.version
+        return max(self._changed_in.get(place, 0), self._changed_in.get("", 0))
 
     def failure_summaries(self, *, detailed: bool = True) -> dict[str, str]:
         """Return one line per failing pipeline or receiver: the messages, or only the codes."""
@@ -159,18 +173,23 @@ class StatusBoard:
         with self._lock:
             for path in [path for path, row in self.rows.items() if row.pipeline == pipeline]:
                 del self.rows[path]
+                self._changed_in.pop(path, None)
             self.heads.pop(pipeline, None)
             self.pass_errors.pop(pipeline, None)
             self.failures.pop(pipeline, None)
             self.cli_options.pop(pipeline, None)
             self.unobserved.pop(pipeline, None)
             self.outage_rows.pop(pipeline, None)
-            self.unowned_roots.pop(pipeline, None)
+            self.notices.pop(pipeline, None)
+            self.passed_at.pop(pipeline, None)
             self._record_change("")
 
     def _record_change(self, path: str) -> None:
         self.version += 1
         self.changes.append((self.version, path))
+        self._changed_in[path] = self.version
+        if path and path not in self.rows:
+            del self._changed_in[path]
 
     def unobserved_workloads(self, pipeline: str) -> list[tuple[Row, PackedReport]]:
         """Return a copy of a pipeline's entries in `unobserved`."""

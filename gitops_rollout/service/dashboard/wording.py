@@ -3,6 +3,8 @@
 from gitops_rollout.api.failures import Component
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.text.wording import plural
+from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX
+from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.service.dashboard.rows import Row
 
 _ACTIVITIES = {
@@ -15,10 +17,11 @@ _ACTIVITIES = {
     Component.NOTIFICATION: "sending notifications",
     Component.HAND_OVER: "the hand-over from the old owners",
 }
+APPROVE, ABORT = "Approve", "Abort"
 _COMMAND_LABELS = {
-    "gitops-rollout gate approve": "Approve",
+    "gitops-rollout gate approve": APPROVE,
     "gitops-rollout gate retry": "Retry",
-    "gitops-rollout abort": "Abort",
+    "gitops-rollout abort": ABORT,
     "gitops-rollout resume": "Resume",
     "gitops-rollout check pass": "Pass the check",
     "gitops-rollout once": "Run a pass",
@@ -54,13 +57,38 @@ def describe_step_size(step: Step) -> str:
     return ", ".join(filter(None, (describe_replicas(step), describe_traffic(step))))
 
 
+def describe_decision(row: Row) -> str:
+    """Say who has aborted or rolled back, and why; empty if nobody has."""
+    if (decision := row.decision) is None:
+        return ""
+    action = "rollback to" if decision.command == "rollback" else "abort of"
+    revision = describe_images(decision.revision) or decision.revision
+    by = f" by {decision.by}" if decision.by else ""
+    return f"{action} {revision}{by}{f': {decision.reason}' if decision.reason else ''}"
+
+
+def describe_images(label: str) -> str:
+    """Return the images in a label such as `r4f… (vllm:0.10.2, commit 8a…)`."""
+    return label.partition(" (")[2].removesuffix(")").split(", commit ")[0]
+
+
+def describe_open_gate(row: Row) -> str:
+    """Say what a gate that is named after a step does; empty for any other."""
+    steps = [step.name for step in row.position.steps] if row.position else []
+    name = row.open_gate.removesuffix(TRAFFIC_SUFFIX)
+    if name not in steps or row.health is not Health.NEEDS_APPROVAL:
+        return ""
+    action = "starts the pods" if name == row.open_gate else "moves the traffic"
+    return f"approving {action} of step {steps.index(name) + 1}"
+
+
 def list_commands(row: Row) -> list[tuple[str, str]]:
     """Return the commands that end or inspect a workload's wait, each with a label; the abort comes last."""
     if row.due_rollback is not None:
         return [(step.purpose, step.command) for step in row.due_rollback.steps]
     texts = (row.waiting.command, row.waiting.how, row.waiting.back) if row.waiting is not None else ()
     labelled = [(label, text) for text in dict.fromkeys(texts) if (label := _command_label(text))]
-    return sorted(labelled, key=lambda pair: pair[0] == "Abort")
+    return sorted(labelled, key=lambda pair: pair[0] == ABORT)
 
 
 def describe_next_action(row: Row) -> str:

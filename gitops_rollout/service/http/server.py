@@ -1,17 +1,20 @@
 """Run an HTTP server (uvicorn) in a background thread."""
 
 import socket
+from asyncio import CancelledError
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from threading import Thread
+from threading import Event, Thread
 
 import uvicorn
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
+from starlette.responses import PlainTextResponse
 from starlette.routing import BaseRoute
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.service.dashboard.routes import error_response
+from gitops_rollout.service.dashboard.routes import IS_STOPPING, error_response
 
 _SHUTDOWN_SECONDS = 2
 """How long a shutdown waits for open connections. Dashboard pages reconnect by themselves."""
@@ -28,8 +31,12 @@ def serve_http(
     app = Starlette(
         routes=routes, exception_handlers={HTTPException: error_response, Exception: error_response}
     )
+    stopping = Event()
     config = uvicorn.Config(
-        app, log_config=None, access_log=False, timeout_graceful_shutdown=_SHUTDOWN_SECONDS
+        _ending_quietly(app, stopping),
+        log_config=None,
+        access_log=False,
+        timeout_graceful_shutdown=_SHUTDOWN_SECONDS,
     )
     server = uvicorn.Server(config)
     host, port = address
@@ -44,5 +51,28 @@ def serve_http(
         try:
             yield f"http://{url_host}:{bound.getsockname()[1]}"
         finally:
+            stopping.set()
             server.should_exit = True
             thread.join()
+
+
+def _ending_quietly(app: ASGIApp, stopping: Event) -> ASGIApp:
+    """Let streams end with the server, and answer a request that outlasts it with 503 and no traceback."""
+
+    async def wrapped(scope: Scope, receive: Receive, send: Send) -> None:
+        has_started = False
+
+        async def record_start(message: Message) -> None:
+            nonlocal has_started
+            has_started = True
+            await send(message)
+
+        try:
+            await app({**scope, IS_STOPPING: stopping.is_set}, receive, record_start)
+        except CancelledError:
+            if not stopping.is_set():
+                raise
+            if scope["type"] == "http" and not has_started:
+                await PlainTextResponse("The service is stopping.", 503)(scope, receive, send)
+
+    return wrapped

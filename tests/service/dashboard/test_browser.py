@@ -12,6 +12,7 @@ from playwright.sync_api import Page, expect
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.service.dashboard.routes import Dashboard
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.history.output_history import OutputHistory
@@ -69,7 +70,8 @@ def test_a_command_is_copied(browser: Page, page: DashboardServer) -> None:
     browser.goto(page.url + PATHS[1])
     browser.get_by_role("button", name="Copy the command: Abort").click()
     expect(browser.get_by_text("Copied")).to_be_visible()
-    assert browser.evaluate("navigator.clipboard.readText()") == "gitops-rollout abort ms/chat -n serving"
+    copied = browser.evaluate("navigator.clipboard.readText()")
+    assert copied == 'gitops-rollout abort ms/chat -n serving --reason ""'
 
 
 def test_the_keyboard_alone_finds_a_rollout_and_opens_it(browser: Page, page: DashboardServer) -> None:
@@ -133,3 +135,33 @@ def luminance(colour: str) -> float:
         channel / 12.92 if channel <= 0.04045 else ((channel + 0.055) / 1.055) ** 2.4 for channel in parts
     )
     return float(0.2126 * red + 0.7152 * green + 0.0722 * blue)
+
+
+def test_a_command_breaks_only_between_its_words(browser: Page, page: DashboardServer) -> None:
+    browser.goto(page.url + PATHS[1])
+    count_lines = """(code, word) => {
+      const texts = document.createTreeWalker(code, NodeFilter.SHOW_TEXT), range = new Range();
+      while (!texts.nextNode().data.includes(word));
+      const start = texts.currentNode.data.indexOf(word);
+      range.setStart(texts.currentNode, start);
+      range.setEnd(texts.currentNode, start + word.length);
+      return range.getClientRects().length;
+    }"""
+    code = browser.locator(".command code").first
+    for width in range(320, 420, 7):
+        browser.set_viewport_size({"width": width, "height": 740})
+        assert [code.evaluate(count_lines, flag) for flag in ("--revision", "--step")] == [1, 1]
+
+
+def test_a_row_keeps_its_selection_when_the_order_changes(browser, page):
+    chat = page.board.rows["default/serving/ms/chat"]
+    board = StatusBoard({row.place: row for row in (replace(chat, name=name) for name in "abcd")})
+    with serve_http(("127.0.0.1", 0), Dashboard(board, fail_to_open_history).routes()) as url:
+        browser.goto(url)
+        browser.get_by_role("link", name="serving/c").select_text()
+        for failed, order in (("c", "cabd"), ("d", "cdab"), ("a", "acdb")):
+            row = replace(chat, name=failed, health=Health.FAILED)
+            board.rows[row.place] = row
+            browser.evaluate("() => refresh()")
+            expect(browser.locator(".name a")).to_have_text([f"serving/{name}" for name in order])
+            assert browser.evaluate("getSelection().toString()") == "serving/c"

@@ -1,14 +1,17 @@
 """Test the dashboard's HTML pages, JSON API, event stream and probes over HTTP, with real rollouts."""
 
 import re
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from http.client import HTTPConnection
+from threading import Event
 from typing import Any
 
 import pytest
 import requests
 from jsonschema import Draft202012Validator
 from referencing import Registry, Resource
+from starlette.routing import Route
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
@@ -151,3 +154,20 @@ def test_a_taken_address_is_one_clear_error(page: DashboardServer) -> None:
     port = int(page.url.rpartition(":")[2])
     with pytest.raises(BadSettings, match="in use"), serve_http(("127.0.0.1", port), []):
         pass
+
+
+@pytest.mark.slow
+def test_a_request_that_outlasts_the_server_ends_without_a_traceback(caplog):
+    has_begun, may_end = Event(), Event()
+
+    def hang(_request):
+        has_begun.set()
+        may_end.wait(60)
+
+    with ThreadPoolExecutor() as pool:
+        with serve_http(("127.0.0.1", 0), [Route("/", hang)]) as url:
+            answer = pool.submit(requests.get, url, timeout=60)
+            assert has_begun.wait(60)
+        may_end.set()
+        assert answer.result().status_code == 503
+    assert [record.getMessage() for record in caplog.records if record.exc_info] == []

@@ -1,4 +1,7 @@
 // Live updates, filtering while typing, local times and copy buttons. Every page also works without this script.
+const POLL_MS = 2000;
+const STALE_MS = 10000; // the page counts as current for this long after the service has confirmed it
+const PAGE_TIMEOUT_MS = 30000;
 const REFRESH_MS = 15000; // pods and plots change without a pass
 const LOADING_MS = 2000;
 const relativeForms = {
@@ -7,88 +10,151 @@ const relativeForms = {
 };
 const units = [["day", 86400], ["hour", 3600], ["minute", 60], ["second", 1]];
 const live = document.getElementById("live");
+const main = document.getElementById("main");
 const filter = document.getElementById("filter");
 
 function clock(moment, more = {}) {
   return moment.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23", ...more });
 }
 
-function showTimes() {
-  for (const element of document.querySelectorAll("[datetime]")) {
+// Writing the same text again would drop the user's selection.
+function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
+}
+
+function showTimes(root) {
+  for (const element of root.querySelectorAll("[datetime]")) {
     const moment = new Date(element.getAttribute("datetime"));
     if (Number.isNaN(moment.getTime())) continue;
     const seconds = (moment - Date.now()) / 1000;
     const [unit, size] = units.find(([, size]) => Math.abs(seconds) >= 2 * size) ?? units[3];
     const relative = relativeForms[element.dataset.form];
-    element.textContent = relative ? relative.format(Math.round(seconds / size), unit) : clock(moment);
+    let text = relative ? relative.format(Math.round(seconds / size), unit) : clock(moment);
     if (element.dataset.form === "date" && moment.toDateString() !== new Date().toDateString()) {
-      const day = moment.toLocaleDateString([], { month: "short", day: "numeric" });
-      element.textContent = `${day} ${element.textContent}`;
+      text = `${moment.toLocaleDateString([], { month: "short", day: "numeric" })} ${text}`;
     }
+    setText(element, text);
     element.setAttribute("title", moment.toLocaleString());
   }
 }
 
-function showConnection(isConnected) {
-  live.textContent = isConnected ? "Live" : "Disconnected: this may be out of date";
-  live.classList.toggle("failed", !isConnected);
-}
-
-// Replace the content, keeping the focus and everything that the user has opened, chosen or scrolled.
-function replaceContent(page) {
-  const all = (selector) => [...document.querySelectorAll(`main :is(${selector})`)];
-  const nameOf = (element) => `${element.tagName} ${element.id || element.getAttribute("href") || element.parentElement.id}`;
-  const controls = "a, summary, select, button, [tabindex]";
-  const focused = all(controls).includes(document.activeElement) && nameOf(document.activeElement);
-  const kept = [["details", "open"], ["select[data-chosen]", "value"], [".timeline", "scrollLeft"]].flatMap(
-    ([selector, property]) => all(selector).map((element) => [element.id, property, element[property]]),
-  );
-  document.querySelector("main").replaceWith(document.adoptNode(page.querySelector("main")));
-  document.title = page.title;
-  for (const [id, property, value] of kept) {
-    const element = document.getElementById(id);
-    if (!element) continue;
-    element[property] = value;
-    if (property === "value") element.dataset.chosen = "";
+// A line must not break at the hyphens of a flag. CSS cannot prevent that, unless each word is an element.
+function prepare(root) {
+  showTimes(root);
+  for (const code of root.querySelectorAll("main code")) {
+    const parts = code.textContent.split(/(\S+)/).filter(Boolean);
+    const wrap = (word) => Object.assign(document.createElement("span"), { textContent: word });
+    if (parts.length > 1) code.replaceChildren(...parts.map((part) => (part.trim() ? wrap(part) : part)));
   }
-  showTimes();
-  all(controls).find((element) => nameOf(element) === focused)?.focus({ preventScroll: true });
 }
 
-let timer, running = false, due = false;
-
-function scheduleRefresh() {
-  clearTimeout(timer);
-  timer = setTimeout(refreshIfIdle, document.querySelector("[data-loading]") ? LOADING_MS : REFRESH_MS);
+// Nodes with the same key are the same thing in two versions of the page. Others are replaced.
+function keyOf(node) {
+  if (!(node instanceof Element)) return node.nodeName;
+  const names = ["href", "name", "value"].map((name) => node.getAttribute(name));
+  return `${node.nodeName} ${node.id || (names.find((name) => name !== null) ?? node.classList[0])}`;
 }
 
-// One request at a time: changes that arrive during it cause a single further one.
+const USERS_ATTRIBUTES = ["open", "data-readout", "data-chosen"];
+
+// Change only what differs, so that selected text, the focus, open lists and scroll positions stay.
+function update(node, wanted) {
+  if (!(node instanceof Element)) {
+    if (node.nodeValue !== wanted.nodeValue) node.nodeValue = wanted.nodeValue;
+    return;
+  }
+  const chosen = node.matches("select[data-chosen]") ? node.value : null;
+  for (const name of new Set([...node.getAttributeNames(), ...wanted.getAttributeNames()])) {
+    const value = wanted.getAttribute(name);
+    if (USERS_ATTRIBUTES.includes(name) || value === node.getAttribute(name)) continue;
+    if (value === null) node.removeAttribute(name);
+    else node.setAttribute(name, value);
+  }
+  const unused = Map.groupBy(node.childNodes, keyOf);
+  const pairs = [...wanted.childNodes].map((child) => [unused.get(keyOf(child))?.shift(), child]);
+  for (const gone of [...unused.values()].flat()) gone.remove();
+  // Moving an element would drop its selection and focus, so the others move around it.
+  const users = [getSelection().anchorNode, document.activeElement];
+  const pinned = pairs.find(([old]) => old instanceof Element && users.some((used) => old.contains(used)))?.[0];
+  let next = node.firstChild;
+  for (const [old, child] of pairs) {
+    if (old && (old === next || old === pinned)) next = old.nextSibling;
+    else node.insertBefore(old ?? child, next);
+    if (old) update(old, child);
+  }
+  if (chosen !== null && node.value !== chosen && [...node.options].some(({ value }) => value === chosen)) node.value = chosen;
+}
+
+let confirmedAt = performance.timeOrigin, refreshedAt = Date.now();
+let pollFailed = false, refreshFailed = false, isRefused = false;
+let isPolling = false, isRefreshing = false, isOutdated = false;
+
+function showFreshness() {
+  const since = `Not updated since ${clock(new Date(confirmedAt), { second: "2-digit" })}`;
+  const warning = [
+    [isRefused, `${since}: the token is no longer valid. Reload the page.`],
+    [pollFailed || refreshFailed, `${since}: the service does not answer.`],
+    [Date.now() - confirmedAt > STALE_MS, `${since}: waiting for the service.`],
+    [main.dataset.lags, `May be out of date: no recent pass of ${main.dataset.lags} has succeeded.`],
+  ].find(([applies]) => applies)?.[1];
+  setText(live, warning ?? (isOutdated ? "Updating" : "Live"));
+  live.classList.toggle("stale", warning !== undefined);
+}
+
+async function request(path, timeout) {
+  const response = await fetch(location.origin + path, { signal: AbortSignal.timeout(timeout) });
+  isRefused = response.status === 401; // asking again would only repeat the browser's login prompt
+  if (isRefused) throw new Error("refused");
+  return [response, await response.text()];
+}
+
+// One request at a time: a change of the filter during it causes a single further one.
 async function refresh() {
-  due = true;
-  if (running) return;
-  running = true;
-  while (due) {
-    due = false;
+  if (isRefreshing) return;
+  isRefreshing = true;
+  const path = () => location.pathname + location.search;
+  for (let requested; requested !== path(); ) {
+    requested = path();
+    const startedAt = Date.now();
     try {
-      const response = await fetch(location.href);
-      const page = new DOMParser().parseFromString(await response.text(), "text/html");
-      const isOurs = page.querySelector("main#main") !== null;
-      if (isOurs) replaceContent(page);
-      showConnection(isOurs);
+      const [, text] = await request(requested, PAGE_TIMEOUT_MS);
+      if (requested !== path()) continue;
+      const page = new DOMParser().parseFromString(text, "text/html");
+      const [content, form] = [page.querySelector("main#main"), page.getElementById("filter")];
+      if (!content) throw new Error("a proxy has answered");
+      prepare(page);
+      update(main, content);
+      if (filter && form) update(filter, form);
+      document.title = page.title;
+      confirmedAt = Math.max(confirmedAt, startedAt);
+      [refreshedAt, refreshFailed, isOutdated] = [Date.now(), false, false];
     } catch {
-      showConnection(false);
+      refreshFailed = true;
     }
   }
-  running = false;
-  scheduleRefresh();
+  isRefreshing = false;
+  showFreshness();
 }
 
-// A hidden tab causes no load, and a refresh must not drop the text that the user is selecting.
-function refreshIfIdle() {
-  const selection = getSelection();
-  const isSelecting = !selection.isCollapsed && document.querySelector("main").contains(selection.anchorNode);
-  if (document.hidden || isSelecting) scheduleRefresh();
-  else refresh();
+// A hidden tab causes no load.
+async function poll() {
+  if (isPolling || isRefused || document.hidden) return;
+  isPolling = true;
+  const [startedAt, shown] = [Date.now(), main.dataset.stamp];
+  try {
+    const [response, stamp] = await request(`/stamp?place=${encodeURIComponent(main.dataset.place ?? "")}`, STALE_MS);
+    pollFailed = !response.ok;
+    if (response.ok && shown === main.dataset.stamp) {
+      isOutdated = stamp !== shown;
+      if (!isOutdated) confirmedAt = Math.max(confirmedAt, startedAt);
+    }
+  } catch {
+    pollFailed = true;
+  }
+  isPolling = false;
+  const lifetime = document.querySelector("[data-loading]") ? LOADING_MS : REFRESH_MS;
+  if (!pollFailed && (isOutdated || refreshFailed || Date.now() - refreshedAt >= lifetime)) refresh();
+  showFreshness();
 }
 
 async function copy(button) {
@@ -103,14 +169,10 @@ async function copy(button) {
   }
 }
 
-const events = new EventSource("/events");
-events.onopen = () => showConnection(true);
-events.onerror = () => showConnection(false);
-events.addEventListener("changed", (event) => {
-  const place = decodeURIComponent(location.pathname).replace("/rollouts/", "");
-  if (filter || JSON.parse(event.data).some((changed) => !changed || changed === place)) refreshIfIdle();
-});
-document.addEventListener("visibilitychange", refreshIfIdle);
+function tick() {
+  showFreshness();
+  poll();
+}
 
 filter?.addEventListener("submit", (event) => event.preventDefault());
 filter?.addEventListener("input", () => {
@@ -129,5 +191,9 @@ document.addEventListener("pointerover", (event) => {
   const { at, values } = event.target.dataset ?? {};
   if (values) event.target.closest(".chart").dataset.readout = `${clock(new Date(at), { second: "2-digit" })}  ${values}`;
 });
-showTimes();
-scheduleRefresh();
+prepare(document);
+if (!("static" in main.dataset)) {
+  document.addEventListener("visibilitychange", tick);
+  addEventListener("pageshow", tick);
+  setInterval(tick, POLL_MS);
+}
