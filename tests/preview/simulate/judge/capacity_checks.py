@@ -119,7 +119,7 @@ def must_give_up_capacity(world: World, state: State) -> bool:
     for name in {pod.component for pod in pods if pod.uid in world.scheduler.pending}:
         desired = _desired(world, state, name)
         placed = world.snapshot.weigh(pod for pod in pods if pod.uid in world.scheduler.placed)[name]
-        if placed <= desired - unavailable.rounded_down(desired):
+        if placed - 1 < desired - unavailable.rounded_down(desired):  # `placed` may be a fraction
             return True
     return False
 
