@@ -9,7 +9,7 @@ call `RolloutStrategy`.
 `blocked` a workload whose history is damaged.
 
 - Gates without a merge: `unattended` has the rule for all of them. `promotion` finds those that `promote`
-  covers, and `cleanup` takes those that only remove unused objects.
+  covers, and `cleanup` takes those that only remove unused objects. `outlook` predicts where they lead.
 - Rejected changes: `vetoes` keeps their values out after an abort or a rollback.
 - Waits: `soak_demand` decides how long a step soaks, and `startup_deadlines` extends timeouts for slow
   starts. `postponement` holds a rollout that got no room.

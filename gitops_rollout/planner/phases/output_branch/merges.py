@@ -79,11 +79,9 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
         case MergeOutcome.FRESH if why_withheld:
             builder = builder.note(code, why_withheld)
         case MergeOutcome.FRESH if approval is not None and due is not None:
-            if is_rollout_gate(due):
-                builder = builder.renew_approval()
-            if due.approves_rest:
-                builder = builder.with_state(approvedOnce=builder.state.rollout_approval)
-            builder = take_gate(inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval)
+            builder = take_merged_gate(
+                inputs, pool_lifecycle.delete_retired_objects(inputs, builder), due, approval
+            )
         case MergeOutcome.WITHDRAWN:
             builder = reverted_approvals.fall_back_to_approval(inputs, builder, approval)
             # Each would take the reverted step again.
@@ -170,6 +168,17 @@ def classify_merge(
     if reverted_approvals.is_approval_reverted(kind, builder, approval):
         return MergeOutcome.WITHDRAWN
     return MergeOutcome.VOID
+
+
+def take_merged_gate(
+    inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approval: Approval
+) -> PlanBuilder:
+    """Take a gate that a person has merged, with all that this merge approves."""
+    if is_rollout_gate(gate):
+        builder = builder.renew_approval()
+    if gate.approves_rest:
+        builder = builder.with_state(approvedOnce=builder.state.rollout_approval)
+    return take_gate(inputs, builder, gate, approval)
 
 
 def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approval: Approval) -> PlanBuilder:
