@@ -4,7 +4,7 @@ A gate's text is written once, as its commit message; the pull request shows the
 change what a gate says, find the part here, from top to bottom:
 
 - The title and the summary: `title_and_summary`, with phrases from `step_phrases` and the "Pods" line from
-  `pod_impact`. `changed_settings` names the change in the title.
+  `pod_impact`. `outcome` has the "Result" line, and `changed_settings` names the change in the title.
 - The notices above the summary ("Policy weakened", "Waiting", "Warning"): `message_layout`. "Rollback":
   `rollback_notice`. Downtime: `downtime_notice`. "First rollout": `first_rollout_notice`.
 - The body, mostly "By merging you confirm ...": `step_gates` (moving replicas), `traffic_and_drain_gates`,

@@ -42,15 +42,21 @@ def describe_external_check(check: ExternalCheck) -> str:
     return f"{summary}: {details}" if details else summary
 
 
-def external_check_lines(checks: Sequence[ExternalCheck], cli_target: str, *, running: bool) -> Iterator[str]:
-    """Yield a gate's section on external checks, with reporting instructions if the attempt is `running`."""
+def external_check_lines(
+    checks: Sequence[ExternalCheck], cli_target: str, *, running: bool, needs_reading: bool = False
+) -> Iterator[str]:
+    """Yield a gate's section on external checks, with reporting instructions if the attempt is `running`.
+
+    A passed check shows its samples only under `needs_reading`, when the reviewer has to judge them.
+    """
     if checks:
         yield from ("", f"External checks of {checks[0].revision}, attempt {checks[0].attempt}:")
     for check in checks:
         verdict = check.verdict
         reason = f", {code_span(break_autolinks(mask_text(check.reason)), 2000)}" if check.reason else ""
         yield f"- {check.name}: {_describe_state(check)}{reason}"
-        yield from (f"  - {code_span(sample, 500)}" for sample in check.samples)
+        if check.state is not CheckState.PASSED or needs_reading:
+            yield from _sample_lines(check)
         if verdict and verdict.link:
             yield f"  Report: `{verdict.link}`"
         if not running or check.state not in AWAITING_VERDICT or check.is_running:
@@ -62,6 +68,17 @@ def external_check_lines(checks: Sequence[ExternalCheck], cli_target: str, *, ru
                 yield f"  Requests with {code_span(_header(check))} reach the candidate."
             yield f"  Set the commit status `{status_name(check.name)}` on this gate, or run one of:"
             yield from (f"  `{report_command(check, cli_target, result)}`" for result in ("pass", "fail"))
+
+
+def folded_sample_lines(checks: Sequence[ExternalCheck]) -> Iterator[str]:
+    """Yield the samples of the checks that have passed."""
+    for check in checks:
+        if check.samples and check.state is CheckState.PASSED:
+            yield from ("", f"Samples of check {check.name}:", *map(str.lstrip, _sample_lines(check)))
+
+
+def _sample_lines(check: ExternalCheck) -> Iterator[str]:
+    return (f"  - {code_span(sample, 500)}" for sample in check.samples)
 
 
 def external_check_trailers(checks: Sequence[ExternalCheck]) -> Iterator[str]:

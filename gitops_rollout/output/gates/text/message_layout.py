@@ -38,6 +38,7 @@ from gitops_rollout.output.gates.text.downtime_notice import (
 from gitops_rollout.output.gates.text.external_checks_section import (
     external_check_lines,
     external_check_trailers,
+    folded_sample_lines,
 )
 from gitops_rollout.output.gates.text.first_rollout_notice import first_rollout_notices, starts_with_route
 from gitops_rollout.output.gates.text.member_summary import MemberSummary
@@ -97,8 +98,10 @@ from gitops_rollout.planner.state.gate import (
     Gate,
     is_automatic,
 )
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.origin import as_requested, grouping_commit
 from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.suggested_commands import suggest_retry
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.planner.transitions import required_facts
 from gitops_rollout.workloads.registry import workload_ref
@@ -158,12 +161,19 @@ def render_gate_message(
     ):
         visible = [*short_diff(impact), *warning_lines(impact), *visible]
         folded += what_changes_section(key, context, impact)
+    needs_reading = any(
+        record.cause is Inconclusive.CHANGED_ANSWERS for record in context.state.approvals.unaccepted
+    )
+    if not needs_reading:
+        folded += folded_sample_lines(context.external_checks)
     label = DOWNTIME_LABEL if begins_downtime(context.state, gate) else ""
     lines = [
         shorten_line(gate_title(label + name, gate, context)),
         *(["", *opening] if opening else []),
         *visible,
-        *external_check_lines(context.external_checks, context.cli_target, running=running),
+        *external_check_lines(
+            context.external_checks, context.cli_target, running=running, needs_reading=needs_reading
+        ),
         "",
         *_instructions(key, context, gate, wait_reason),
         "",
@@ -349,7 +359,7 @@ def _instructions(key: WorkloadKey, context: GateContext, gate: Gate, wait_reaso
         case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
             if state.rejected is None:
                 return [approve]
-            retry = f"gitops-rollout gate retry {context.cli_target} --revision {state.rejected.revision}"
+            retry = suggest_retry(key, state.rejected.revision, context.pipeline)
             return [f"{approve} To try the aborted revision again:", "", f"    {retry}"]
         case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
             return [approve, *mid_update_rollback_lines(key, context)]

@@ -1,6 +1,8 @@
 """The "Pods" line of a gate's summary: the pods and GPUs that its merge restarts, adds or stops."""
 
-from gitops_rollout.api.impact import Impact, Verdict
+from collections.abc import Iterable
+
+from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.policy.policy import STEP_ALL, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.output.gates.text.context import GateContext
@@ -40,7 +42,7 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
         elif context.state.is_replacing_load:
             added += f" in place of {context.state.candidate}"
         elif added != NO_RESTART:
-            added += " next to stable" if outcome else " and restarts none"
+            added += " next to stable"
         return added + outcome + peak
     restarting = [
         component for component in context.impact.components if component.verdict is Verdict.RESTART
@@ -133,8 +135,14 @@ def _pods_and_gpus(
     key: WorkloadKey, context: GateContext, counts: Thresholds, revision: str, replicas: Thresholds
 ) -> tuple[int, int]:
     """Return the pods and GPUs that `replicas` of a revision use, where `counts` is its full size."""
+    return count_pods_and_gpus(context.footprint(key, revision), counts, replicas)
+
+
+def count_pods_and_gpus(
+    components: Iterable[ComponentImpact], counts: Thresholds, replicas: Thresholds
+) -> tuple[int, int]:
     pods, gpus = 0, 0
-    for component in context.footprint(key, revision):
+    for component in components:
         name = component.name if component.name in counts else WHOLE
         count, running = counts.get(name, 0), replicas.get(name, 0)
         if count:

@@ -26,8 +26,8 @@ MAX_BODY_CHARS = 60_000
 """Bodies are truncated to this length, which every forge accepts."""
 _MAX_TITLE_CHARS = 200
 _LABEL = re.compile(
-    r"^- (Retry|Policy weakened|Rollback|Warning|Waiting|Stopped|On merge|Change|Pods|Checks|Next|To abort"
-    r"|To decline|On failure|Downtime|Waits|Merge|Then|Restarts|To stop):",
+    r"^- (Retry|Policy weakened|Rollback|Warning|Waiting|Stopped|On merge|Change|Pods|Result|Checks|Next"
+    r"|To abort|To decline|On failure|Downtime|Waits|Merge|Then|Restarts|To stop):",
     re.MULTILINE,
 )
 _FORGE_ALTERNATIVES = (

@@ -1,8 +1,8 @@
 """The title of a gate, and the summary at the top of its text.
 
 The summary is meant to be enough for a reviewer who reads no further. Its lines are "Stopped", "On merge",
-"Change", "Pods", "Checks", "On failure", "Next", "To abort" and "To decline"; a gate omits those that do not
-apply.
+"Change", "Pods", "Result", "Checks", "On failure", "Next", "To abort" and "To decline"; a gate omits those
+that do not apply.
 A gate without a partition moves no replicas.
 """
 
@@ -24,11 +24,13 @@ from gitops_rollout.output.gates.text.context import GateContext, is_checked_by_
 from gitops_rollout.output.gates.text.first_rollout_notice import name_taken_route, starts_with_route
 from gitops_rollout.output.gates.text.metric_checks_section import evidence_lines, summarize_metric_checks
 from gitops_rollout.output.gates.text.next_merge import needs_merge
+from gitops_rollout.output.gates.text.outcome import Outcome
 from gitops_rollout.output.gates.text.pod_impact import (
     NO_RESTART,
     describe_deleted_pods,
     describe_moved_pods,
     describe_stopped_pods,
+    stable_replicas_making_room,
 )
 from gitops_rollout.output.gates.text.replicas_gate import describe_fallback_to_default
 from gitops_rollout.output.gates.text.rollback_notice import is_rollback
@@ -78,6 +80,9 @@ _ALL_REPLICAS = "all replicas"
 _CHANGED_ANSWERS = "the new version's answers differ from stable's; read the samples below"
 _CHANGED_VECTORS = "the new version's vectors do not fit indexes that were built with stable"
 _MAX_REASONS = 2000
+_SHRINK_COMES_FIRST = (
+    f"the gate `{DRAINED}` removes the replicas that stable no longer needs; apart from that, "
+)
 
 
 def gate_title(name: str, gate: Gate, context: GateContext) -> str:
@@ -150,15 +155,28 @@ def summary_items(
             f". This merge also approves {', '.join(later)}, for this revision and policy. Each follows "
             "without another pull request when the checks pass"
         )
+    outcome, pods = Outcome.of(key, context, gate) if advances else None, effect.pods
+    ends_drain = gate.step == DRAINED and gate.stable_replicas is None
+    if (
+        outcome
+        and not ends_drain
+        and (stops := outcome.describe_later_stops(_stable_after_merge(context, gate)))
+    ):
+        pods = f"{'none stops at the merge' if pods == NO_RESTART else pods}; {stops}"
     lines = {
         "Stopped": _describe_stop(context) if advances else "",
         "On merge": on_merge,
         "Change": describe_change(context, gate) if advances else "",
-        "Pods": effect.pods,
+        "Pods": pods,
+        "Result": outcome.describe() if outcome else "",
         "Checks": "" if is_draft else _describe_checks(context, gate),
         "On failure": _describe_safeguards(context, gate) if is_step or starts else "",
-        "Next": effect.next,
-        "To abort": f"run {abort_command(context)}{_describe_abort_cost(context)}" if advances else "",
+        "Next": f"{_SHRINK_COMES_FIRST}{effect.next}"
+        if outcome and outcome.awaits_shrink and effect.next
+        else effect.next,
+        "To abort": f"run {abort_command(context)}{_describe_abort_cost(context, outcome)}"
+        if advances
+        else "",
         "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
     }
     return {label: value for label, value in lines.items() if value}
@@ -182,13 +200,21 @@ def _describe_stop(context: GateContext) -> str:
     return "; ".join(reasons)
 
 
-def _describe_abort_cost(context: GateContext) -> str:
+def _stable_after_merge(context: GateContext, gate: Gate) -> Thresholds:
+    """Return the replicas that stable keeps of each component which the gate itself shrinks."""
+    if gate.partition is None or not strategy_traits(context.kind).object_per_revision:
+        return gate.stable_replicas or {}
+    return stable_replicas_making_room(context, gate)
+
+
+def _describe_abort_cost(context: GateContext, outcome: Outcome | None) -> str:
     if context.state.stops_stable_first:
         return "; once stable has stopped, nothing serves until it has loaded again"
+    cost = f"; {outcome.describe_abort_cost()}" if outcome else ""
     capacity = context.state.accepted.parsed_policy.capacity
     if strategy_traits(context.kind).object_per_revision and capacity.forbids_surge:
-        return "; traffic and replicas then return in rounds, as stable's pods load"
-    return ""
+        return f"{cost}; traffic and replicas then return in rounds, as stable's pods load"
+    return cost
 
 
 def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect:

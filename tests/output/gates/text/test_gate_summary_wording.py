@@ -42,13 +42,16 @@ def test_a_long_subject_says_only_the_new_tag() -> None:
 
 def test_summary_lists_effect_next_step_restarts_and_how_to_stop() -> None:
     message = body(offered(soak=1800).through("1").settle()).splitlines()
-    assert message[2:9] == [
+    assert message[2:10] == [
         "- On merge: step 2 of 3 runs vllm 2 on 2 of 4 groups (so far: 1 of 4 groups)",
         "- Change: vllm 1 → vllm 2",
         "- Pods: restarts 1 pod (whole rollout: 4 pods)",
+        "- Result: when the gate `100pct` opens, vllm 2 runs on 2 of 4 groups and gets their share of the "
+        "traffic; stable keeps the rest",
         "- Checks: the cluster was not checked automatically; confirm the list below before you merge",
         "- Next: this step soaks for 30m, then step 3 (`100pct`) gets its own gate",
-        "- To abort: run `gitops-rollout abort ms/chat -n serving`",
+        "- To abort: run `gitops-rollout abort ms/chat -n serving`; afterwards, an abort must load the old "
+        "version again on 2 pods",
         "- To decline: run `gitops-rollout gate decline ms/chat -n serving`; "
         "the rollout then stays at its current step",
     ]

@@ -49,3 +49,20 @@ def test_each_step_announces_the_merge_that_follows_it(gate):
         chat.merge(settle=False).run_pass()
         pool.run(9, lambda: chat.is_updated or chat.gate, merges=False)
         assert announces_gate != chat.is_updated
+
+
+@pytest.mark.slow
+def test_a_step_announces_the_pods_of_stable_that_stop_after_its_soak():
+    pool = Pool(8)
+    chat = pool.add(gate=GateMode.MERGE)
+    pool.run(9, lambda: chat.gate and chat.gate.step == "canary", merges=False)
+    assert "stable keeps its pods" in summary(chat)["To abort"]
+    chat.merge(settle=False).run_pass()
+    pool.run(9, lambda: chat.gate, merges=False)
+    said = summary(chat)
+    chat.merge(settle=False).run_pass()
+    pool.run(9, lambda: chat.gate, merges=False)
+    assert chat.split == (2, 2, 50)
+    assert "later it stops 2 pods with 2 GPUs of stable, without another gate" in said["Pods"]
+    assert "gets 50% of traffic; stable keeps Decode 2 of 4" in said["Result"]
+    assert "an abort must load the old version again on 2 pods with 2 GPUs" in said["To abort"]

@@ -49,7 +49,7 @@ def test_a_gate_says_what_stable_keeps_and_that_requests_follow() -> None:
     assert "- groups: 1 → 2 of 4 replicas\n- chat" in message
     assert "- chat then keeps 3 of its 4 replicas" in message
     assert "- Next: traffic follows the replicas" in message
-    assert "- Pods: adds 1 pod and restarts none" in message
+    assert "- Pods: adds 1 pod next to stable" in message
     assert "route" not in message
 
 

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-681c28141c
+fence: 15-63e610595f
 approved: null
 state:
   format: 8
@@ -222,6 +222,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Frontend
@@ -231,6 +234,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Prefill
@@ -240,4 +246,7 @@ state:
       - spec
       - containers
       - image
-seal: d0efda736f6d1170f025ceff8201964f72e9f3888a1741303c4a904e283cab35
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
+seal: cecf75855f6d2342c36b89b304b003a4c6e6984ac4dd6e3f9100d1fe818cf2b5

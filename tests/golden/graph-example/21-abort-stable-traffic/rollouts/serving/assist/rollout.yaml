@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-b172c24ebd
+fence: 17-8e9acc3748
 approved:
   attempt: 2
-  base: 15-681c28141c
+  base: 15-63e610595f
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
@@ -228,6 +228,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Frontend
@@ -237,6 +240,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Prefill
@@ -246,4 +252,7 @@ state:
       - spec
       - containers
       - image
-seal: b4519c356795dd86c9ab8110d124aaef002b826ea492c764a258adf5569d260e
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
+seal: f99b52bf3c01c17a1c3e9323d160b63c85bb740e47cae7911a2d3f280027475e

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-a5d0bd4c6a
+fence: 19-72022bdbfd
 approved:
   attempt: 2
-  base: 17-b172c24ebd
+  base: 17-8e9acc3748
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -228,6 +228,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Frontend
@@ -237,6 +240,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Prefill
@@ -246,4 +252,7 @@ state:
       - spec
       - containers
       - image
-seal: 620e4719c7371ce6fded4f7ba5de5e351492cd92c0711df2e81a7dd49e03ec87
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
+seal: b8d974a5fc3779ed323412cd4c1f67f65fd25ac2c77809f81b16433af3d48cfe

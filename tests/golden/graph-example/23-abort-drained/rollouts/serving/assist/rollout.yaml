@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-af796c4eec
+fence: 21-dc8e74fe7b
 approved:
   attempt: 2
-  base: 19-a5d0bd4c6a
+  base: 19-72022bdbfd
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -227,6 +227,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Frontend
@@ -236,6 +239,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Prefill
@@ -245,4 +251,7 @@ state:
       - spec
       - containers
       - image
-seal: 0cbe18ba88d777a31869e6547179fb0b13f9aac936e289ba8f8478a3006da4d2
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
+seal: 02704fc130f4c8c7f7443a6599d44ecdfcede9b3c1ec166ca98a00e78b084f34

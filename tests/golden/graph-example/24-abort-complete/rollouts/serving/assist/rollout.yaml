@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-731c76fa29
+fence: 23-9a2cd4c40f
 approved: null
 state:
   format: 8
@@ -179,6 +179,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Frontend
@@ -188,6 +191,9 @@ state:
       - spec
       - containers
       - image
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
     - digest: f671554837b152b6
       field:
       - Prefill
@@ -197,4 +203,7 @@ state:
       - spec
       - containers
       - image
-seal: fa4e83461e8f75da78e7900d666715284911b7dd4089c1f26bd6830a940c4ad2
+      image: registry.example.com/dynamo:1.1.1
+      marks:
+      - 22c9c6d8bb73338a
+seal: bbcd553bbe09b5e7e54adbfb8db389459b16c9c2c647ad21cb80c43b79cd8686

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-961be80875
+fence: 17-b606883c5f
 approved: null
 state:
   format: 8
@@ -245,4 +245,7 @@ state:
       - spec
       - containers
       - image
-seal: 9310f3ad3fb83f370b59e88937c2a3ec5170b9e3160ae2e99db300a52aaca268
+      image: vllm:0.10.2
+      marks:
+      - a49c4f783e9f05f5
+seal: daeeb17d4a0daefa9e11df13ac8a3f8a7537f0bf94be94db4d13ef461e044ee3

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-0e27e37cc7
+fence: 19-29fd958d2e
 approved:
   attempt: 2
-  base: 17-961be80875
+  base: 17-b606883c5f
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
@@ -251,4 +251,7 @@ state:
       - spec
       - containers
       - image
-seal: 27ed48d63c62a8ab602d7d67c7a54c9f223be6f7f7a30d31633997604fe4f270
+      image: vllm:0.10.2
+      marks:
+      - a49c4f783e9f05f5
+seal: 5a06026af7a944e8f207d708a068467dd3d8b4b29074de06b7d9497d7fc8f3b3

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-8bc2b9f1f5
+fence: 21-f57d1024a3
 approved: null
 state:
   format: 8
@@ -240,4 +240,7 @@ state:
       - spec
       - containers
       - image
-seal: 7d0b8db525b55600e8de91f41408654cce3139e678c8d724f46c73ff5b9d36cf
+      image: vllm:0.10.2
+      marks:
+      - a49c4f783e9f05f5
+seal: 32031abd14f1775a00022f1e39a3fcf14a9b4a52a5a7252b774f40e01e1c8be6

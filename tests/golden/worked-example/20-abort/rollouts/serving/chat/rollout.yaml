@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-8ee4d773e8
+fence: 7-c1daf39fe5
 approved: null
 state:
   format: 8
@@ -101,4 +101,7 @@ state:
       - spec
       - containers
       - image
-seal: a2619f9ee6813ea38be7e0b0d95d1232ad0ae7492e79d9d4b4dd9ebeed322d1d
+      image: vllm:0.10.2
+      marks:
+      - a49c4f783e9f05f5
+seal: e05dcab8d92fc41d2eefaab492ddc7836e9ea6dbb4952ec4976cd805556b6ddc

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-99654382c0
+fence: 9-3c532d515a
 approved: null
 state:
   format: 8
@@ -96,4 +96,7 @@ state:
       - spec
       - containers
       - image
-seal: 236e86c6d7bc4848ff91b38ac42793c3ead8bd36f8b3911e1ac2ba1bee029c5b
+      image: vllm:0.10.2
+      marks:
+      - a49c4f783e9f05f5
+seal: 1e84ec625f7da9319ab430245aba577eae80d3c89e9304ab0aa4b7fdcbb80bfe

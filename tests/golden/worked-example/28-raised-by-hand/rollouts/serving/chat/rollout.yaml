@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-cb25f04c3a
+fence: 7-0cd5004a11
 approved: null
 state:
   format: 8
@@ -101,4 +101,7 @@ state:
       - spec
       - containers
       - image
-seal: aa753fd7900b2e05880713daca6038a93b430962ac1c2b99bb8a1c947eeefd3b
+      image: vllm:0.10.2
+      marks:
+      - a49c4f783e9f05f5
+seal: 89bccedae93acce50408ea5edf8203c8aee72d9df11cd28b2b82b4c018a69a87
