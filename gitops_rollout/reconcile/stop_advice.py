@@ -40,7 +40,7 @@ class StopCommands:
             *self._pause(holds),
             *(self._patch("Keep stable's pods", change) for change in holds),
             *self._pause(moves),
-            *(self._patch("Move the traffic", change) for change in moves),
+            *(self._patch(_describe_move(change), change) for change in moves),
             *self._pause(growths),
             *(self._patch("Grow stable", change) for change in growths),
             *(self._annotate(change) for change in marks),
@@ -86,6 +86,10 @@ class StopCommands:
         options = (pausing.FIELD_MANAGER, "--overwrite", f"{MARK}={change.mark}")
         command = pausing.kubectl(self._context, "annotate", name_of(change.live, ""), *options)
         return StopStep("Mark the rollout as aborted", command)
+
+
+def _describe_move(change: LiveChange) -> str:
+    return "Move the traffic" if change.changes_spec else "The traffic has moved; mark that on its route"
 
 
 def warn_of_paused_syncs(

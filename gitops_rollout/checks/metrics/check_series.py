@@ -175,7 +175,7 @@ def _plot_preset(run: CheckRun, preset: Preset, grid: TimeGrid, query: Query) ->
         yield _plot_means(run, work, check.max_ratio, grid, windows)
         return
     yield plot(
-        f"share of requests slower than {tail.threshold}",
+        f"share of requests slower than {tail.own_seconds:.3g} s (stable: {tail.stable_seconds:.3g} s)",
         FRACTION,
         lambda counts: shares(tail.own if counts is candidate else tail.stable, counts),
         relative_limits(tail.stable, tail.ratio),

@@ -46,8 +46,9 @@ class Tail(NamedTuple):
     own: Sequence[float]
     stable: Sequence[float]
     ratio: float
-    threshold: str
-    """The latencies from which they count as slow, for users."""
+    own_seconds: float
+    stable_seconds: float
+    """The latencies from which they count as slow."""
 
 
 def compare_shares(label: str, tally: Tally, limit: Limit) -> Comparison:
@@ -58,6 +59,19 @@ def compare_shares(label: str, tally: Tally, limit: Limit) -> Comparison:
         baseline = format_fraction(bad / total) + ("" if limit.stable_is_concurrent else " before this step")
         own = format_fraction(tally.share(start, end))
         return f"{label} {own} (stable {baseline}, limit {format_fraction(limit.allowed_share(start, end))})"
+
+    return Comparison(tally, limit, describe)
+
+
+def _compare_tail(tail: Tail, tally: Tally, limit: Limit) -> Comparison:
+    def describe(start: int, end: int) -> str:
+        slow, total = limit.stable_counts(start, end)
+        own, allowed = map(format_fraction, (tally.share(start, end), limit.allowed_share(start, end)))
+        stable = "on stable" if limit.stable_is_concurrent else "before this step"
+        return (
+            f"{own} took over {tail.own_seconds:.3g} s (limit {allowed}; "
+            f"{stable}, {format_fraction(slow / total)} took over {tail.stable_seconds:.3g} s)"
+        )
 
     return Comparison(tally, limit, describe)
 
@@ -74,7 +88,7 @@ def compare_latencies(work: EqualWork, ratio: float, tolerated_share: float) -> 
             is_tail=True,
         )
         tally = Tally(tail.own, work.candidate.requests)
-        tails.append(compare_shares(f"share slower than {tail.threshold}:", tally, limit))
+        tails.append(_compare_tail(tail, tally, limit))
     if not _has_exact_means(work):
         return tails
     mean = _compare_means(work, ratio)
@@ -144,7 +158,8 @@ def find_tails(work: EqualWork, ratio: float) -> Iterator[Tail]:
             stable=stable.slower_than(edge),
             # The same stalls are a larger share of fewer steps.
             ratio=ratio * max(1, longer),
-            threshold=f"{own_edge / own_tokens:.3g} s, or {edge / stable_tokens:.3g} s on stable",
+            own_seconds=own_edge / own_tokens,
+            stable_seconds=edge / stable_tokens,
         )
 
 

@@ -102,7 +102,12 @@ def judge_lost_requests(
             _rejected,
             None,
         ),
-        ("requests that failed at the router", "check that the pods accept connections", _routed, None),
+        (
+            "requests that failed at the router",
+            "the pods answer with errors, or refuse connections",
+            _routed,
+            None,
+        ),
     ):
         is_excused = soak.is_overloaded and shares is not _refused  # clients leave a long queue
         if is_excused or (shares is _rejected and not has_first_tokens):

@@ -165,8 +165,10 @@ class Reader:
             reason = f"{subject}: the candidate's answers are empty, repeating or undecodable"
             self.warnings.append(f"{reason}, but stable has no sound one to compare")
             self._has_only_garbage = all(pair.stable in GARBAGE for pair in graded)
-        if is_alone and not padding and all(pair.candidate is Grade.WRONG for pair in graded):
-            self.warnings.append(f"{subject}: none of {len(graded)} answers to easy questions is right")
+        is_void = is_alone or all(pair.stable is Grade.WRONG for pair in graded)
+        if is_void and not padding and all(pair.candidate is Grade.WRONG for pair in graded):
+            too = "" if is_alone else ", but stable is no better, so their quality was not compared"
+            self.warnings.append(f"{subject}: none of {len(graded)} answers to easy questions is right{too}")
         self._keep(samples)
         if not padding and all(pair.candidate in SOUND for pair in graded):
             self.on_sound()

@@ -11,7 +11,7 @@ from enum import Enum, auto
 import jsonpatch
 
 from gitops_rollout.api.documents.published_manifest import read_object
-from gitops_rollout.api.json_values import Json, Object, at, sequence, with_at
+from gitops_rollout.api.json_values import Json, Object, at, sequence, text, with_at
 from gitops_rollout.api.policy.gateway import ROUTE_GROUPS
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.scaled_counts import changed_counts, with_counts
@@ -65,6 +65,12 @@ class LiveChange(LiveObject):
     """Its published manifest with the change and the mark, for an apply; None to set only the mark."""
     operations: tuple[Object, ...]
     """The same as a JSON patch, which repeats no value that stays."""
+
+    @property
+    def changes_spec(self) -> bool:
+        return any(
+            step["op"] != "test" and text(step["path"]).startswith("/spec") for step in self.operations
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -104,8 +104,8 @@ def subject(engine, name):
         ("warmslow", "no", " (stable 0"),
         ("loaded", "yes", "2 times stable's load per pod"),
         ("uncached", "no", "prefix cache is off"),
-        ("tail", "no", "share slower than 0.5 s, or 0.25 s on stable: 30%"),
-        ("coldtail", "no", "share slower than"),
+        ("tail", "no", "30% took over 0.5 s (limit"),
+        ("coldtail", "no", " took over "),
     ],
 )
 def test_only_the_latency_that_more_work_explains_is_allowed(query, engine, revision, answer, words):

@@ -63,4 +63,4 @@ def test_latencies_that_are_all_within_the_ratio_pass(groups, edges, ratio, toke
 def test_slow_tail_fails_although_the_mean_is_within_the_ratio(preset, edges, base):
     usual = [(base, 85), (1.5 * base, 15)]
     finding = judge(preset, 1.5, histogram([*usual, (8 * base, 5)], edges), histogram(usual, edges))
-    assert (finding.answer, "share slower than" in finding.description) == ("no", True), finding.description
+    assert (finding.answer, " took over " in finding.description) == ("no", True), finding.description

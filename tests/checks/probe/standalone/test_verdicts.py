@@ -39,7 +39,7 @@ def against(request, probe, serve):
 @pytest.mark.parametrize(
     ("engines", "expected"),
     [
-        (({}, {}), (0, "passed: the candidate lists 1 model")),
+        (({}, {}), (0, "stable is no better, so their quality was not compared")),
         (({}, MARKS), (5, "the candidate gives repeating answers")),
         pytest.param(({}, UNSURE), (6, "changed: the answers of chat differ from stable's"), marks=slow),
         pytest.param(({}, {"fault": 500}), (5, "answers with status 500"), marks=slow),
