@@ -194,16 +194,22 @@ class PendingGate:
 
     def _describe_authorship(self, commit: str) -> str:
         """Describe a source commit by its author and subject; empty if the clone does not have it."""
-        if not commit or not self.source.has(commit):
+        author, subject = read_authorship(self.source, commit, self.source_paths)
+        if not author and not subject:
             return ""
-        info = self.source.info(commit)
-        dry = read_dry_commit(self.source, commit, self.source_paths)
-        author = (dry.author if dry is not None and dry.author else info.author).partition(" <")[0]
-        subject = info.message.strip().partition("\n")[0]
         return (
             f"written by {code_span(break_autolinks(author), 60)}: "
             f"{code_span(break_autolinks(mask_text(subject)), 100)}"
         )
+
+
+def read_authorship(source: Repository, commit: str, source_paths: tuple[str, ...]) -> tuple[str, str]:
+    """Return the author's name and the subject of a source commit; empty if the clone does not have it."""
+    if not commit or not source.has(commit):
+        return "", ""
+    info, dry = source.info(commit), read_dry_commit(source, commit, source_paths)
+    author = (dry.author if dry is not None and dry.author else info.author).partition(" <")[0]
+    return author, info.message.strip().partition("\n")[0]
 
 
 def _wait_reasons(plan: Plan) -> Iterator[str]:

@@ -41,7 +41,7 @@ from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.planner.state.model import Published, State
 from gitops_rollout.reconcile.gate_push import GatePushes
-from gitops_rollout.reconcile.pending_gate import PendingGate
+from gitops_rollout.reconcile.pending_gate import PendingGate, read_authorship
 from gitops_rollout.reconcile.rendered_plan import (
     FileChanges,
     RenderedPlan,
@@ -125,7 +125,7 @@ class Publisher:
     commands: Mapping[WorkloadKey, Command] = field(default_factory=dict)
     _gate_updates: list[RefUpdate] = field(default_factory=list)
     """The updates of gate branches that were attempted so far."""
-    _subjects: dict[str, str] = field(default_factory=dict)
+    _authorships: dict[str, tuple[str, str]] = field(default_factory=dict)
     gate_pushes: GatePushes = field(default_factory=GatePushes)
 
     def origin(self, source: Source) -> CommitOrigin:
@@ -143,7 +143,7 @@ class Publisher:
         self, location: WorkloadLocation, rendered: RenderedPlan, open_gates: GateRefsByWorkload
     ) -> StagedWorkload:
         """Store the files of a rendered plan and of its gate, and return the references to them."""
-        report = build_report(location, rendered, self._source_subject)
+        report = build_report(location, rendered, self._read_authorship)
         if reverted := tuple(self._reverted_edit(location, rendered)):
             report = replace(report, notes=(*report.notes, *reverted))
         main_changes = self._store(rendered.main_changes)
@@ -194,12 +194,10 @@ class Publisher:
             ),
         )
 
-    def _source_subject(self, commit: str) -> str:
-        """Return the subject of a source commit; empty if the clone does not have that commit."""
-        if commit not in self._subjects:
-            message = self.source.info(commit).message if commit and self.source.has(commit) else ""
-            self._subjects[commit] = message.strip().partition("\n")[0]
-        return self._subjects[commit]
+    def _read_authorship(self, commit: str) -> tuple[str, str]:
+        if commit not in self._authorships:
+            self._authorships[commit] = read_authorship(self.source, commit, self.pipeline.source.paths)
+        return self._authorships[commit]
 
     def _reverted_edit(self, location: WorkloadLocation, rendered: RenderedPlan) -> Iterator[Problem]:
         """Report a manual edit that came with a merged gate, unless the plan keeps it.
@@ -467,7 +465,7 @@ def _with_shared_parts(state: State) -> State:
 
 
 def build_report(
-    location: WorkloadLocation, rendered: RenderedPlan, subject_of: Callable[[str], str]
+    location: WorkloadLocation, rendered: RenderedPlan, authorship_of: Callable[[str], tuple[str, str]]
 ) -> WorkloadReport:
     plan, state, before = rendered.plan, _with_shared_parts(rendered.state), rendered.previous_state
     return WorkloadReport(
@@ -481,7 +479,11 @@ def build_report(
         impact=None if plan.blocked else offered_impact(location.kind, rendered.key, plan),
         removed=plan.deletes_folder,
         outline=build_outline(
-            location.kind, rendered.key, plan.history, (rendered.state, rendered.previous_state), subject_of
+            location.kind,
+            rendered.key,
+            plan.history,
+            (rendered.state, rendered.previous_state),
+            authorship_of,
         ),
         **{name: getattr(plan, name) for name in _PROGRESS_FIELDS},
     )

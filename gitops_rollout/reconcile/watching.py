@@ -128,7 +128,7 @@ class WatchPass:
             closed=hold.message if hold else "",
         )
         rendered = render_plan(location.kind, location.key, plan, published, (state.accepted.commit, now))
-        report = replace(build_report(location, rendered, lambda _: ""), change_summary="")
+        report = replace(build_report(location, rendered, lambda _: ("", "")), change_summary="")
         if watch.marks and not self.reconciler.pipeline.apply:
             report = replace(report, notes=tuple(warn_of_paused_syncs(snapshot, location, watch.marks)))
         due = self._stop(snapshot, watch) if watch.stop else None

@@ -58,6 +58,9 @@ class RevisionOutline:
     components: tuple[ComponentOutline, ...] = ()
     setting: str = ""
     """The flag, argument or variable in which it differs from stable, such as `--max-model-len 8192`."""
+    author: str = ""
+    config_maps: tuple[str, ...] = ()
+    """The ConfigMaps whose content differs from stable's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +78,7 @@ def build_outline(
     key: WorkloadKey,
     history: History,
     states: tuple[State, State | None],
-    subject_of: Callable[[str], str],
+    authorship_of: Callable[[str], tuple[str, str]],
 ) -> Outline:
     """Build the outline for `states`: the one after the pass, and the one before it."""
     state, before = states
@@ -95,31 +98,29 @@ def build_outline(
         in_use |= {known.stable, known.candidate, known.offered, rejected}
     shown = [as_requested(state, revision) for revision in history if revision.id in in_use]
     stable = history.get(state.stable)
-    revisions = {
-        revision.id: RevisionOutline(
-            shared_value(tuple(dict.fromkeys(list_images(revision.text)))),
-            shared_value(revision.commit),
-            "" if revision.id == state.stable else mask_text(subject_of(revision.commit))[:_MAX_SUBJECT],
-            shared_value(
-                tuple(
-                    _outline_components(
-                        kind,
-                        key,
-                        revision,
-                        revision_controls(kind, state.accepted.controls, revision.id),
-                        history.claims,
-                    )
-                )
-            ),
-            describe_changed_setting(revision.text, stable.text)
+    revisions = {}
+    for revision in shown:
+        author, subject = ("", "") if revision.id == state.stable else authorship_of(revision.commit)
+        sizes = revision_controls(kind, state.accepted.controls, revision.id)
+        revisions[revision.id] = RevisionOutline(
+            images=shared_value(tuple(dict.fromkeys(list_images(revision.text)))),
+            commit=shared_value(revision.commit),
+            subject=mask_text(subject)[:_MAX_SUBJECT],
+            components=shared_value(tuple(_outline_components(kind, key, revision, sizes, history.claims))),
+            setting=describe_changed_setting(revision.text, stable.text)
             if stable and revision.id != stable.id
             else "",
+            author=mask_text(author)[:_MAX_SUBJECT],
+            config_maps=_list_edited_config_maps(revision, stable) if stable else (),
         )
-        for revision in shown
-    }
     steps = rollout_steps(kind, state) if len(in_use - {None}) > 1 else ()
     # A workload that cannot run two revisions at once has only the last step.
     return Outline(tuple(map(_outline_step, steps if kind.splits else steps[-1:])), revisions, previous)
+
+
+def _list_edited_config_maps(revision: Revision, stable: Revision) -> tuple[str, ...]:
+    former = {version.name: version.content for version in stable.config_maps}
+    return tuple(new.name for new in revision.config_maps if former.get(new.name, new.content) != new.content)
 
 
 def _outline_components(

@@ -84,6 +84,7 @@ class Change:
     commit: str
     subject: str
     """The subject of the source commit; empty if it is unknown."""
+    author: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -282,7 +283,10 @@ def _change(report: WorkloadReport) -> Change | None:
     if new.setting:
         fields = [path for path in fields if not _SETTING_PATH.search(path)]
     parts = [first_few(_describe_images(old.images, new.images), 2), new.setting, first_few(fields, 2)]
-    return Change(revision, "; ".join(filter(None, parts)) or revision, new.commit, new.subject)
+    summary = "; ".join(filter(None, parts)) or first_few(
+        [f"ConfigMap {name}" for name in new.config_maps], 2
+    )
+    return Change(revision, summary or revision, new.commit, new.subject, new.author)
 
 
 def _describe_images(old: tuple[str, ...], new: tuple[str, ...]) -> list[str]:

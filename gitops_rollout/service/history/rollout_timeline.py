@@ -69,7 +69,7 @@ def _row(kind: Kind, history: History, tick: int, file: RolloutFile) -> Timeline
     state = file.state
     # A gate sets the sequence number in `fence` ahead of the state's, so this version is a merged gate.
     merged = file.approved if file.fence.seq != state.seq else None
-    outline = build_outline(kind, file.key, history, (state, None), lambda _commit: "")
+    outline = build_outline(kind, file.key, history, (state, None), lambda _commit: ("", ""))
     revisions = build_revision_rows(WorkloadReport(file.key, state, outline=outline), state)
     replicas = published_replicas(kind.under(state.strategy), state)
     ordinary_shares, header_shares = _traffic_shares(state)

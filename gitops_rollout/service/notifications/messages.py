@@ -16,7 +16,9 @@ from gitops_rollout.api.settings.integrations import NotificationFormat
 from gitops_rollout.api.text.controls import printable_json, single_line
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED
-from gitops_rollout.reconcile.report.reasons import Health, Trait, reasons_with
+from gitops_rollout.reconcile.report.merge_reasons import MERGE_REASONS
+from gitops_rollout.reconcile.report.reasons import SERVICE, Health, Trait, reasons_with
+from gitops_rollout.reconcile.report.workload_view import Change
 from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_next_action, list_commands
 from gitops_rollout.service.history.stops import RecordedStop
@@ -28,6 +30,18 @@ SentStamps = Mapping[str, str]
 SILENT_STATES = reasons_with(Trait.SILENT)
 _ANNOUNCED_FAILURES = reasons_with(Trait.REPORTS_FAILURE)
 _FAILED_SUFFIX = " failed"
+_ROLLBACK_STUCK = "ROLLBACK_STUCK"
+_DECISIVE_WARNINGS = (
+    _ROLLBACK_STUCK,
+    SYNC_PAUSED,
+    "TRAFFIC_REFUSED",
+    "MERGE_REFUSED",
+    "ANSWERS_CHANGED",
+    "VECTORS_CHANGED",
+    "CHECK_INCONCLUSIVE",
+    *MERGE_REASONS,
+)
+"""The warnings that say why a person is needed."""
 _MAX_LISTED_FAILURES = 3
 """The maximum number of failures that one chat message lists."""
 
@@ -39,7 +53,7 @@ class RolloutNotification:
     id: str
     row: Row
     has_completed: bool = False
-    """Whether the last rollout has ended, although the row already shows the next."""
+    """Whether another revision has become stable. The row may already show the next rollout."""
 
     @property
     def headline(self) -> str:
@@ -58,9 +72,10 @@ class RolloutNotification:
             ("Completed", f"{row.stable} is now stable" if self.has_completed else ""),
             ("Health", f"{row.health.replace('-', ' ')} ({row.state}){step}"),
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
+            ("Published", _describe_split(row)),
+            ("Commit", _describe_commit(row.change) if row.change else ""),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
-            ("Warning", _stuck_rollback_warning(row)),
-            *(("Warning", warning) for warning in _list_paused_syncs(row)),
+            *(("Warning", warning) for warning in _list_warnings(row, *_DECISIVE_WARNINGS)),
             ("Pod", _describe_crash(row)),
             ("Room", row.room.message if row.room else ""),
             ("Pull request", row.link),
@@ -207,12 +222,22 @@ def _describe_crash(row: Row) -> str:
     return next((f"{pod.name}: {pod.crash}" for pod in row.pods or () if pod.crash), "")
 
 
-def _stuck_rollback_warning(row: Row) -> str:
-    return next((warning for warning in row.warnings if warning.endswith("[ROLLBACK_STUCK]")), "")
+def _describe_split(row: Row) -> str:
+    traffic = "" if row.requests is None else f" and {row.requests}% of traffic"
+    return (
+        f"the new revision has {row.extent.replace('everything', 'all replicas')}{traffic}"
+        if row.extent
+        else ""
+    )
 
 
-def _list_paused_syncs(row: Row) -> list[str]:
-    return [warning.message for warning in row.warning_details if warning.code == SYNC_PAUSED]
+def _describe_commit(change: Change) -> str:
+    by = f" by {change.author}" if change.author else ""
+    return f"{change.commit[:10]}{by}: {change.subject}" if change.subject else ""
+
+
+def _list_warnings(row: Row, *codes: str) -> list[str]:
+    return [warning.message for warning in row.warning_details if warning.code in codes]
 
 
 def rollout_stamp(row: Row) -> str:
@@ -223,36 +248,50 @@ def rollout_stamp(row: Row) -> str:
     stamp = " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
     if (due := row.due_rollback) is not None:  # each new command is a change
         return f"{stamp} due {due.weight} {_digest(repr([step.purpose for step in due.steps]))}"
-    if paused := _list_paused_syncs(row):
+    if paused := _list_warnings(row, SYNC_PAUSED):
         stamp += f" paused {_digest(repr(paused))}"
     if row.outage:
         return f"{stamp} outage"
-    if _stuck_rollback_warning(row):
+    if _list_warnings(row, _ROLLBACK_STUCK):
         return f"{stamp} stuck"
     fails = row.health is Health.FAILED and row.state not in _ANNOUNCED_FAILURES
     return stamp + _FAILED_SUFFIX if fails and (row.candidate or row.state in SILENT_STATES) else stamp
 
 
-def rollout_notifications(sent: SentStamps, rows: Iterable[Row]) -> Iterator[RolloutNotification]:
-    """Yield a notification for each rollout whose stamp differs from the one last sent.
+def list_stamps(row: Row) -> dict[str, str]:
+    """Return the entries of `SentStamps` for a rollout: its stamp, and its stable revision."""
+    return {row.place: rollout_stamp(row), _stable_key(row): row.stable.partition(" ")[0]}
 
-    States in `SILENT_STATES` are skipped, and so is a workload that is at rest when it is first seen. The end
-    of a failure is no change by itself, because a crashing pod would repeat it.
+
+def _stable_key(row: Row) -> str:
+    return f"{row.place} stable"
+
+
+def rollout_notifications(sent: SentStamps, rows: Iterable[Row]) -> Iterator[RolloutNotification]:
+    """Yield a notification for each rollout that has completed, or whose new stamp is of interest.
+
+    A workload that is at rest when it is first seen gets none. The end of a failure is no change by itself,
+    because a crashing pod would repeat it.
     """
     for row in rows:
-        current = rollout_stamp(row)
+        current, stable = list_stamps(row).values()
+        has_completed = (
+            row.state != PASS_DUE and bool(stable) and sent.get(_stable_key(row)) not in (None, "", stable)
+        )
         new_and_at_rest = row.place not in sent and row.urgency == AT_REST
-        is_silent = row.state == PASS_DUE or (row.state in SILENT_STATES and row.health is not Health.FAILED)
         is_sent = sent.get(row.place) in (current, current + _FAILED_SUFFIX)
-        has_completed = bool(row.candidate) and _was_candidate(row.stable, sent.get(row.place, ""))
-        if (has_completed or not is_silent) and not new_and_at_rest and not is_sent:
+        if has_completed or (_is_result_or_needs_person(row) and not new_and_at_rest and not is_sent):
             since = row.waiting.since if row.waiting else ""
-            identity = f"{row.place} {current} {since}{row.since if row.outage else ''}"
+            identity = f"{row.place} {current} {stable} {since}{row.since if row.outage else ''}"
             yield RolloutNotification(_digest(identity), row, has_completed)
 
 
-def _was_candidate(revision: str, stamp: str) -> bool:
-    return bool(revision) and stamp.split(" ")[1:2] == revision.split(" ")[:1]
+def _is_result_or_needs_person(row: Row) -> bool:
+    if row.state == PASS_DUE:
+        return False
+    if row.health is Health.FAILED or row.outage or _list_warnings(row, _ROLLBACK_STUCK, SYNC_PAUSED):
+        return True
+    return row.state not in SILENT_STATES and (row.waiting is None or row.waiting.who != SERVICE)
 
 
 def _cloud_event(message: Message, now: datetime) -> object:

@@ -26,6 +26,7 @@ from gitops_rollout.service.notifications.messages import (
     encode_message,
     failure_key,
     failure_notifications,
+    list_stamps,
     rollout_notifications,
     rollout_stamp,
 )
@@ -97,9 +98,9 @@ class Notifier:
         if sent != recorded:
             self.delivery_record.keep(sent)
         limit = _SLACK_BATCH if self.message_format is NotificationFormat.SLACK else None
-        for key, stamp, message in islice(_unsent(sent, rows, failures or {}), limit):
+        for stamps, message in islice(_unsent(sent, rows, failures or {}), limit):
             _send(self.receiver, self.message_format, message, now)
-            sent[key] = stamp
+            sent.update(stamps)
             self.delivery_record.keep(sent)
 
 
@@ -127,18 +128,22 @@ def _with_baseline(
     This spares a new receiver one message per existing rollout. A pipeline that has had no pass when the
     record begins is marked `_PENDING`; after its first pass, its rollouts' stamps replace the mark.
     """
+    first_stables = {
+        key: stamp for row in rows for key, stamp in list_stamps(row).items() if key != row.place and stamp
+    }
     if recorded is None:
-        return {row.place: rollout_stamp(row) for row in rows} | dict.fromkeys(pending, _PENDING)
+        stamps = {row.place: rollout_stamp(row) for row in rows}
+        return first_stables | stamps | dict.fromkeys(pending, _PENDING)
     arrived = {name for name, stamp in recorded.items() if stamp == _PENDING and name not in pending}
     baseline = {row.place: rollout_stamp(row) for row in rows if row.pipeline in arrived}
-    return {key: stamp for key, stamp in recorded.items() if key not in arrived} | baseline
+    return first_stables | {key: stamp for key, stamp in recorded.items() if key not in arrived} | baseline
 
 
 def _unsent(
     sent: SentStamps, rows: Sequence[Row], failures: Mapping[str, Sequence[Failure]]
-) -> Iterator[tuple[str, str, Message]]:
-    """Yield each message that is due, failures first, with the key and the stamp that record it."""
+) -> Iterator[tuple[SentStamps, Message]]:
+    """Yield each message that is due, failures first, with the stamps that record it."""
     for failing in failure_notifications(sent, failures):
-        yield failure_key(failing.pipeline, failing.component), failing.stamp, failing
+        yield {failure_key(failing.pipeline, failing.component): failing.stamp}, failing
     for changed in rollout_notifications(sent, rows):
-        yield changed.row.place, rollout_stamp(changed.row), changed
+        yield list_stamps(changed.row), changed

@@ -14,16 +14,20 @@ from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from threading import Thread
+from types import SimpleNamespace
 
 import pytest
 
 from gitops_rollout.api.errors import ReceiverUnavailable
 from gitops_rollout.api.failures import Component, Failure
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.integrations import NotificationFormat, NotifySettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.infra.net.retry_after import Pauses
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
-from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.reconcile.report.reasons import SERVICE, Health
+from gitops_rollout.reconcile.report.workload_status import Waiting
+from gitops_rollout.reconcile.report.workload_view import Change
 from gitops_rollout.service.dashboard.rows import NEEDS_USER, Row, build_row
 from gitops_rollout.service.notifications import http_receiver as receiver_module
 from gitops_rollout.service.notifications.http_receiver import HttpReceiver
@@ -100,7 +104,10 @@ def test_states_that_need_no_action_are_not_sent(tmp_path: Path) -> None:
     [
         ("WaitingForGate", {"health": Health.FAILED}),
         ("WaitingForCheck", {"health": Health.FAILED}),
-        ("RollingBack", {"health": Health.FAILED, "warnings": ("a pod is in the way [ROLLBACK_STUCK]",)}),
+        (
+            "RollingBack",
+            {"health": Health.FAILED, "warning_details": (Problem(code="ROLLBACK_STUCK", message="a pod"),)},
+        ),
     ],
 )
 def test_a_rollout_that_fails_while_it_waits_is_sent_once(tmp_path, state, worse):
@@ -286,3 +293,33 @@ def test_a_rollout_that_ends_into_a_queued_one_is_announced_once(tmp_path: Path)
     for row in (STABLE_ROW, running, queued, queued):
         Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told")).notify([row], NOW)
     assert len(recorder.ids) == 2
+
+
+def notify_of(tmp_path, *rows):
+    """Return the Slack messages for the states that follow the first one."""
+    texts = []
+    receiver = SimpleNamespace(send=lambda _id, raw, *_: texts.append(json.loads(raw)["text"]))
+    notifier = Notifier(receiver, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "sent"))
+    for row in rows:
+        notifier.notify([row], NOW)
+    return texts
+
+
+def test_an_unattended_rollout_sends_only_its_result(tmp_path):
+    before = replace(waiting_row("1"), state="Stable", stable="r1", candidate="", waiting=None, branch="")
+    automatic = Waiting("the cluster", "", SERVICE, "", "")
+    steps = [
+        replace(before, state=state, candidate="r2", waiting=automatic)
+        for state in ("Attaching", "WaitingForCheck", "WaitingForGate", "Soaking")
+    ]
+    after = replace(before, stable="r2")
+    (text,) = notify_of(tmp_path, before, *steps, after, after)
+    assert "Completed: r2 is now stable" in text
+
+
+def test_a_notification_names_the_author_and_the_warning_that_needs_a_person(tmp_path):
+    refusal = Problem(code="TRAFFIC_REFUSED", message="remove maxSurge")
+    change = Change("r2", "vllm 1 → 2", "0123456789abcdef", "Upgrade vLLM", "mel")
+    refused = replace(waiting_row("1"), state="TrafficRefused", change=change, warning_details=(refusal,))
+    (text,) = notify_of(tmp_path, waiting_row("1"), refused)
+    assert {"Commit: 0123456789 by mel: Upgrade vLLM", "Warning: remove maxSurge"} <= {*text.splitlines()}
