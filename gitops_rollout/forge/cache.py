@@ -144,7 +144,7 @@ class ForgeCache:
         if (attempts := self.merges.get(workload.gate_branch)) and attempts.refusal:
             message = f"the forge refuses to merge {url}: {attempts.refusal}"
             notes += (Problem(code="MERGE_REFUSED", message=message),)
-        return replace(workload, pull_request_url=url, notes=notes)
+        return replace(workload, pull_request_url=url, has_forge=True, notes=notes)
 
     def write(self) -> None:
         """Write the cache file. A failure is ignored: the next pass then reads from the forge again."""

@@ -64,8 +64,8 @@ def plan_first_publication(
                 return replace(planned, notes=(*planned.notes, note))
     if not clearance.needs_decision:
         return clearance.hold
-    command = suggest_override(inputs.key, newest, COMPLETE, inputs.installation)
-    return replace(clearance.hold, remedy=f"commit a revision that has passed, or go ahead with `{command}`")
+    override = suggest_override(inputs, ", or go ahead with", newest, COMPLETE, pipeline=inputs.installation)
+    return replace(clearance.hold, remedy=f"commit a revision that has passed{override}")
 
 
 def _find_clearance(

@@ -24,6 +24,15 @@ def published_step(site: Installation) -> str | None:
     return str(published["step"]) if published.get("step") else None
 
 
+def test_status_without_the_services_cache_links_the_pull_request(tmp_path: Path) -> None:
+    with on_github(tmp_path) as ground:
+        site = start_rollout(ground, tmp_path)
+        ground.server.tokens = {**ground.server.tokens, "mine": MEL}
+        for words in (("status", *CHAT), ("gate", "list")):
+            shown = site.as_person("mine", *words).out
+            assert (site.gates("chat")[0].url in shown, "gate approve" in shown) == (True, False), shown
+
+
 def test_a_persons_token_in_the_settings_never_touches_a_gate(tmp_path: Path) -> None:
     with on_github(tmp_path) as ground:
         site = start_rollout(ground, tmp_path)

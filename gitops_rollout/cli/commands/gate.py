@@ -4,6 +4,7 @@ A gate is the branch, usually with a pull request, that proposes the next step o
 approves the step.
 """
 
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Annotated
 
@@ -28,10 +29,11 @@ from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import Verbose, show_command, show_line
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.selection import for_each_pipeline, with_workload
+from gitops_rollout.output.gates.metadata import GateBranch
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.planner.state.suggested_commands import suggest_approval
 from gitops_rollout.reconcile.report import json_output
-from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.report.printed_commands import complete_commands
 from gitops_rollout.reconcile.report.workload_status import Tense
 
@@ -69,18 +71,22 @@ def list_gates(
         Report(report.pipeline, "", None, tuple(gated)), impacts=() if verbose else gated
     )
     for group in groups:
-        first_key, _ = group.metadata.members[0]
-        count = len(group.metadata.members)
-        first = next((workload.gate for workload in gated if workload.key == first_key), None)
-        if first is not None:
-            command = (
-                f"{suggest_approval(first_key, first.revision, first.step)} --together{where.cli_options}"
-            )
-            show_command(f"To approve {count} of them at once, merge {group.branch} or run", command)
+        _show_group(group, gated, where)
     if not gated:
         console.out.print("No gate is open.")
     if not report.had_nothing_to_push:
         show_command("A pass is due and may open other gates", f"gitops-rollout once{where.cli_options}")
+
+
+def _show_group(group: GateBranch, gated: Sequence[WorkloadReport], where: SelectedPipeline) -> None:
+    first_key, _ = group.metadata.members[0]
+    lead = f"To approve {len(group.metadata.members)} of them at once, merge"
+    first = next((workload.gate for workload in gated if workload.key == first_key), None)
+    if where.pipeline.forge is not None:  # its rules may refuse the command
+        show_line(f"{lead} the pull request of {group.branch}")
+    elif first is not None:
+        command = f"{suggest_approval(first_key, first.revision, first.step)} --together{where.cli_options}"
+        show_command(f"{lead} {group.branch} or run", command)
 
 
 @gate.command("approve")

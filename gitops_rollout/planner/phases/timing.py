@@ -172,8 +172,10 @@ def _find_pipeline_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
         return clearance.hold
     steps = {step.name for step in gates.rollout_steps(inputs.kind, builder.state)}
     step = gate.base_step if gate.base_step in steps else gates.COMPLETE
-    command = suggest_override(inputs.key, offered.id, step, inputs.installation)
-    return replace(clearance.hold, remedy=f"commit a correction, or go ahead here with `{command}`")
+    override = suggest_override(
+        inputs, ", or go ahead here with", offered.id, step, pipeline=inputs.installation
+    )
+    return replace(clearance.hold, remedy=f"commit a correction{override}")
 
 
 def _list_holds_within_round(gate: Gate) -> tuple[HoldKind, ...]:

@@ -4,6 +4,7 @@ Each names its revision and step. It may be pasted hours later, and is refused i
 """
 
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.workloads.registry import workload_ref
 
 
@@ -15,11 +16,21 @@ def suggest_retry(key: WorkloadKey, revision: str, pipeline: str = "") -> str:
     return f"gitops-rollout gate retry {workload_ref(key)} --revision {revision}{_select(pipeline)}"
 
 
-def suggest_override(
-    key: WorkloadKey, revision: str | None, step: str, pipeline: str = "", *, skips_soak: bool = False
+def suggest_override(  # noqa: PLR0913
+    inputs: PlanInput,
+    lead: str,
+    revision: str | None,
+    step: str,
+    *,
+    pipeline: str = "",
+    skips_soak: bool = False,
 ) -> str:
-    target = f"{workload_ref(key)} --revision {revision}{_select(pipeline)} --to {step}"
-    return f"gitops-rollout promote {target}{' --skip-soak' if skips_soak else ''} --override --reason TEXT"
+    """Return `lead` and the command, or "" if the branch's required reviews may forbid it."""
+    target = f"{workload_ref(inputs.key)} --revision {revision}{_select(pipeline)} --to {step}"
+    command = (
+        f"gitops-rollout promote {target}{' --skip-soak' if skips_soak else ''} --override --reason TEXT"
+    )
+    return "" if inputs.uses_pull_requests else f"{lead} `{command}`"
 
 
 def _select(pipeline: str) -> str:

@@ -103,7 +103,9 @@ def find_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hol
         return None
     if promoted is not None and promoted.override and promoted.step != published.step:
         return None
-    command = suggest_override(inputs.key, builder.state.offered, gate.base_step, skips_soak=True)
-    remedy = f"raise the replicas to at least 2, or update the rest untested with `{command}`"
+    override = suggest_override(
+        inputs, ", or update the rest untested with", builder.state.offered, gate.base_step, skips_soak=True
+    )
+    remedy = f"raise the replicas to at least 2{override}"
     message = f"a replica that proves step {published.step}, since scaling has left it none: {remedy}"
     return Hold(HoldKind.CONTROLLER, message, (inputs.kind.kind,), remedy=remedy)

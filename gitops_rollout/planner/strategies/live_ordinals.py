@@ -45,10 +45,11 @@ def hold_for_gaps(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
     """
     if gate is None or not gate.renumbered or builder.state.inherited.ignores_ordinal_gaps:
         return inputs
-    remedy = (
-        f"raise the replicas by {max(gate.renumbered.values())} and lower them again once all are ready, or "
-        f"accept the restarts with `{suggest_override(inputs.key, builder.state.offered, gate.base_step)}`"
+    override = suggest_override(
+        inputs, ", or accept the restarts with", builder.state.offered, gate.base_step
     )
+    gap = max(gate.renumbered.values())
+    remedy = f"raise the replicas by {gap} and lower them again once all are ready{override}"
     message = f"ordinals without gaps, or its step would restart stable beyond maxUnavailable: {remedy}"
     return inputs.with_holds(Hold(HoldKind.CONTROLLER, message, (inputs.kind.kind,), remedy=remedy))
 

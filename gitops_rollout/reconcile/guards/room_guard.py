@@ -275,8 +275,9 @@ def _build_hold(inputs: PlanInput, planned: Plan, forecast: RoomForecast, cause:
     step = gate.step.removesuffix(TRAFFIC_SUFFIX) if gate is not None else gates.DRAINED
     is_drain = step == gates.DRAINED
     target = gates.COMPLETE if is_drain else step
-    command = suggest_override(inputs.key, planned.state.offered, target, skips_soak=is_drain)
-    remedy = f"{forecast.remedy}. To go on regardless, for all rounds of this step, run `{command}`"
+    lead = ". To go on regardless, for all rounds of this step, run"
+    override = suggest_override(inputs, lead, planned.state.offered, target, skips_soak=is_drain)
+    remedy = f"{forecast.remedy}{override}"
     return Hold(
         HoldKind.ROOM, f"room for the new revision: {cause}. {remedy}", _name_pods(forecast), remedy=remedy
     )

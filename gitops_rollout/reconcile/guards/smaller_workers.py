@@ -53,8 +53,8 @@ def guard_smaller_workers(inputs: PlanInput, planned: Plan, replan: Callable[[Pl
     if not why:
         return planned
     step = rollout_steps(kind, state)[0].name
-    command = suggest_override(inputs.key, state.offered, step)
-    remedy = f"{USE_PARALLEL}. If the smaller workers are enough, run `{command}`"
+    override = suggest_override(inputs, ". If the smaller workers are enough, run", state.offered, step)
+    remedy = f"{USE_PARALLEL}{override}"
     hold = Hold(HoldKind.ROOM, f"your decision: {why}. {remedy}", remedy=remedy)
     held = replan(inputs.with_holds(hold))
     return replace(held, room=replace(held.room, obstacle=why)) if held.hold == hold else held

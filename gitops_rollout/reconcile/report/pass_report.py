@@ -54,6 +54,8 @@ class WorkloadReport(Progress):
     """The branch of its gate; empty if no gate can be merged now."""
     pull_request_url: str = ""
     """The URL of the gate's pull request; empty if there is none or it is unknown."""
+    has_forge: bool = False
+    """Whether gates are pull requests. The branch's protection may then refuse `gate approve`."""
     impact: Impact | None = None
     """The semantic diff from stable to the offered revision."""
     removed: bool = False

@@ -530,9 +530,9 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
         how = "meet the rule in the warning, or exempt the output branch from it"
         return Wait("the forge to allow the merge", "an administrator of the repository", how)
     approve = f"{suggest_approval(report.key, report.gate.revision, report.gate.step)}{options}"
-    if report.pull_request_url:  # the branch's protection may refuse the command until someone has reviewed
-        approve = ""
-    merge = f"merge {report.pull_request_url or report.gate_branch}"
+    merge = f"merge {report.gate_branch}"
+    if report.has_forge or report.pull_request_url:
+        approve, merge = "", f"merge {report.pull_request_url or f'the pull request of {report.gate_branch}'}"
     return Wait(f"{what}{_describe_deadline(report)}", _REVIEWER, merge, approve)
 
 

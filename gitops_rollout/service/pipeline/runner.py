@@ -21,6 +21,8 @@ from gitops_rollout.api.errors import (
 )
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.pull_request import PullRequestState
+from gitops_rollout.api.settings.integrations import ForgeSettings
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
@@ -58,6 +60,7 @@ from gitops_rollout.reconcile.snapshot import RemoteRefs
 from gitops_rollout.reconcile.urgent import UrgentPass, has_rollout, stops_rollouts
 from gitops_rollout.router.client.policy_sender import PolicySender
 from gitops_rollout.service.pipeline.connections import (
+    connect_forge,
     open_metrics,
     open_pod_proxy,
     resolve_repository_url,
@@ -626,7 +629,22 @@ class PipelineRunner(OutageWatcher):
         self.output.fetch(refs)
         branches = frozenset(ref.removeprefix("refs/heads/") for ref in without_drafts(self.output, refs))
         report = with_open_gates_only(report, branches)
-        return self._forge_cache.add_links(report) if self.pipeline.forge is not None else report
+        return report if self.pipeline.forge is None else self._with_links(report, self.pipeline.forge)
+
+    def _with_links(self, report: Report, settings: ForgeSettings) -> Report:
+        """Link the open gates. Only a machine without the service's cache has to ask the forge."""
+        cache = self._forge_cache
+        if {workload.gate_branch for workload in report.workloads} - {"", *cache.urls_by_branch}:
+            timeout = min(self.settings.timeout, _COMMAND_QUERY_SECONDS)
+            # The branch's name stands in for a link, and a pass reports the forge's failure.
+            with (
+                suppress(RolloutError),
+                closing(connect_forge(settings, self.pipeline.output.branch, timeout)) as forge,
+            ):
+                for request in forge.latest():
+                    if request.state is PullRequestState.OPEN:
+                        cache.urls_by_branch[request.branch] = request.url
+        return cache.add_links(report)
 
 
 @contextmanager
