@@ -71,7 +71,9 @@ class RolloutNotification:
             *first,
             ("Completed", f"{row.stable} is now stable" if self.has_completed else ""),
             ("Health", f"{row.health.replace('-', ' ')} ({row.state}){step}"),
-            ("Change", row.change.summary) if row.change else ("Revision", row.stable),
+            ("Status", row.message if row.health is Health.FAILED else ""),
+            ("Change", row.change.summary if row.change else ""),
+            ("Revision", "" if row.change or self.has_completed else row.stable),
             ("Published", _describe_split(row)),
             ("Commit", _describe_commit(row.change) if row.change else ""),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
@@ -223,12 +225,10 @@ def _describe_crash(row: Row) -> str:
 
 
 def _describe_split(row: Row) -> str:
+    if not row.extent:
+        return "the new revision has no pods and no traffic" if row.candidate and row.replicas is None else ""
     traffic = "" if row.requests is None else f" and {row.requests}% of traffic"
-    return (
-        f"the new revision has {row.extent.replace('everything', 'all replicas')}{traffic}"
-        if row.extent
-        else ""
-    )
+    return f"the new revision has {row.extent.replace('everything', 'all replicas')}{traffic}"
 
 
 def _describe_commit(change: Change) -> str:

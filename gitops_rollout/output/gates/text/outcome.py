@@ -38,8 +38,7 @@ class Outcome:
         version = version_names(context, state.offered or "")[0]
         if self.outlook.replaces_stable:
             size = format_pods_and_gpus(*sum_pods_and_gpus(context.footprint(self.key, state.offered or "")))
-            is_known = state.accepted.parsed_policy.replicas_from is ReplicasFrom.SOURCE
-            replicas = f"all replicas ({size})" if is_known else "all replicas"
+            replicas = f"all replicas ({size})" if self._knows_counts else "all replicas"
             return f"with no further approval, {version} runs on {replicas} and gets all traffic"
         size = describe_candidate_size(context.kind, state).replace("everything", "all replicas")
         until = f"when the gate `{self.outlook.last_gate.step}` opens"
@@ -62,13 +61,18 @@ class Outcome:
         pods, gpus = self._count_lost()
         if not pods:
             return "stable keeps its pods, so it takes all traffic back at once"
+        size = format_pods_and_gpus(pods, gpus) if self._knows_counts else "the replicas that it has lost"
         action = "a rollback" if self.outlook.replaces_stable else "an abort"
-        return f"afterwards, {action} must load the old version again on {format_pods_and_gpus(pods, gpus)}"
+        return f"afterwards, {action} must load the old version again on {size}"
 
     @property
     def awaits_shrink(self) -> bool:
         """Return whether the next approval only removes some of stable's replicas."""
         return any((self.outlook.last_gate.stable_replicas or {}).values())
+
+    @property
+    def _knows_counts(self) -> bool:
+        return self.outlook.state.accepted.parsed_policy.replicas_from is ReplicasFrom.SOURCE
 
     @property
     def _has_own_object(self) -> bool:
@@ -108,6 +112,7 @@ class Outcome:
         counts, kept = stable_counts(context.kind, state), self._stable_replicas
         components = context.footprint(self.key, state.stable)
         if not self._has_own_object and context.impact is not None:
-            components = restarting_components(context.impact)
+            updated = {component.name for component in restarting_components(context.impact)}
+            components = [component for component in components if component.name in updated] or components
         lost = {name: counts.get(name, 0) - count for name, count in kept.items()}
         return count_pods_and_gpus(components, counts, lost)
