@@ -1,6 +1,6 @@
-"""Read the data that only viewers need: the pods of workloads that no pass observes, and the check series.
+"""Read the data that only viewers need: the pods that no pass observes, check series, and gates' approvers.
 
-Both are read in the background and cached, on connections of their own. So any number of viewers causes one
+They are read in the background and cached, on connections of their own. So any number of viewers causes one
 query at a time, and none of it can delay or influence a pass. Nothing is stored.
 """
 
@@ -9,7 +9,7 @@ import logging
 import time
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -24,6 +24,7 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.checks.metrics.check_series import CheckRun, Plot, measure_check
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.infra.net.retry_after import Pauses
+from gitops_rollout.infra.ports import Forge
 from gitops_rollout.planner.state.metric_window import query_window_seconds
 from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
@@ -31,9 +32,12 @@ from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import Row, build_row
 from gitops_rollout.service.dashboard.status_board import ObservedRows, StatusBoard
+from gitops_rollout.service.history.events import Event, GateMerge
 from gitops_rollout.service.history.latest_attempt import Attempt
 from gitops_rollout.service.history.output_history import open_output_history, with_detected_version
+from gitops_rollout.service.history.reviews import with_reviews
 from gitops_rollout.service.pipeline.connections import (
+    connect_forge,
     open_cluster,
     open_failed_pods,
     open_sync_cluster,
@@ -107,6 +111,7 @@ _NO_PROMETHEUS = "the settings name no Prometheus under `metrics`"
 _MAX_QUERY_SECONDS = 10
 _MAX_HEALTHY_AGE = timedelta(minutes=5)
 """The age up to which a reading shows that a workload is healthy. None is taken while no page is open."""
+_MAX_MERGES = 5_000
 _BATCH_SIZE = 500
 """The number of reports that are unpacked at a time."""
 
@@ -150,6 +155,9 @@ class LiveData:
     )
     _series: BackgroundCache[tuple[CheckSeries, ...]] = field(default_factory=lambda: BackgroundCache(30))
     _pauses: Pauses = field(default_factory=Pauses)
+    _review_lookups: BackgroundCache[None] = field(default_factory=lambda: BackgroundCache(60))
+    _merges: OrderedDict[str, GateMerge] = field(default_factory=OrderedDict)
+    """The merges that the forge has confirmed, by commit. They never change."""
 
     def observed_rows(self, pipelines: Iterable[str]) -> ObservedRows:
         """Return the rows of these pipelines that no pass observes, completed with their pods."""
@@ -181,6 +189,30 @@ class LiveData:
         return loaded or tuple(
             _without_plots(run, LOADING, pipeline.metrics.match_labels) for run in attempt.checks
         )
+
+    def with_reviews(self, pipeline_name: str, events: Sequence[Event]) -> tuple[Event, ...]:
+        """Name the mergers and approvers. In Git, a squash has the service's account as its author."""
+        pipeline = self._pipeline(pipeline_name)
+        if pipeline is None or pipeline.forge is None:
+            return tuple(events)
+        if unknown := [event for event in events if event.merge and event.commit not in self._merges]:
+            connect = partial(connect_forge, pipeline.forge, pipeline.output.branch, self.settings().timeout)
+            commits = tuple(event.commit for event in unknown)
+            self._review_lookups.get(commits, partial(self._look_up_merges, unknown, connect), self.wait)
+        return tuple(
+            event.attributed_to(self._merges.get(event.commit) or replace(event.merge, unverified=True))
+            if event.merge
+            else event
+            for event in events
+        )
+
+    def _look_up_merges(self, events: Sequence[Event], connect: Callable[[], Forge]) -> None:
+        with suppress(RolloutError):  # the passes report a forge that cannot be read
+            for event in with_reviews(events, connect)[0]:
+                if event.merge is not None and not event.merge.unverified:
+                    self._merges[event.commit] = event.merge
+        while len(self._merges) > _MAX_MERGES:
+            self._merges.popitem(last=False)
 
     def _pipeline(self, name: str) -> Pipeline | None:
         return next((pipeline for pipeline in self.settings().pipelines if pipeline.name == name), None)

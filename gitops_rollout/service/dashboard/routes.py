@@ -9,7 +9,7 @@ import asyncio
 import json
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractContextManager
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from functools import cache
 from typing import Any
@@ -243,13 +243,17 @@ class Dashboard:
         compared = (old, new) if old and new else None
         try:
             with self.open_history(row.pipeline, head) as output_history:
-                return read_rollout_detail(
+                detail = read_rollout_detail(
                     output_history, row.key, compared, forward=forward, event_limit=_event_limit(request)
                 )
         except Refused as error:
             raise HTTPException(404, str(error)) from None
         except RolloutError as error:
             raise HTTPException(503, f"the output branch cannot be read: {error}") from None
+        if detail is None or self.live is None:
+            return detail
+        reviewed = self.live.with_reviews(row.pipeline, detail.events.events)
+        return replace(detail, events=replace(detail.events, events=reviewed))
 
     def _series(self, row: Row, detail: RolloutDetail | None) -> tuple[CheckSeries, ...]:
         attempt = detail.attempt if detail is not None else None

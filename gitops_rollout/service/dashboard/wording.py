@@ -78,8 +78,8 @@ def describe_open_gate(row: Row) -> str:
     name = row.open_gate.removesuffix(TRAFFIC_SUFFIX)
     if name not in steps or row.health is not Health.NEEDS_APPROVAL:
         return ""
-    action = "starts the pods" if name == row.open_gate else "moves the traffic"
-    return f"approving {action} of step {steps.index(name) + 1}"
+    action = "starts" if name == row.open_gate else "moves the traffic of"
+    return f"approving {action} step {steps.index(name) + 1}"
 
 
 def list_commands(row: Row) -> list[tuple[str, str]]:

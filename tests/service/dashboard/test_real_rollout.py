@@ -76,6 +76,7 @@ def test_one_open_page_follows_a_reviewed_step_and_an_abort(browser, team):
         expect(browser.locator(".plot path.candidate[d*=L]").first).to_be_attached(timeout=PATIENCE)
         expect(link).not_to_have_attribute("href", first, timeout=PATIENCE)
         expect(browser.get_by_role("status")).to_have_text("Live")
+        expect(browser.locator("#history")).to_contain_text(f"approved by {REVIEWER}", timeout=PATIENCE)
 
         *abort, _ = shlex.split(status.locator(".command code", has_text="abort").inner_text())
         assert team(*abort[1:], "p99 is 9s").code == 0
