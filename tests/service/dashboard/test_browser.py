@@ -78,7 +78,7 @@ def test_the_keyboard_alone_finds_a_rollout_and_opens_it(browser: Page, page: Da
     browser.goto(page.url)
     browser.keyboard.type("/chat")
     expect(browser.locator(".row")).to_have_count(1)
-    for key in ["Tab"] * (browser.locator(".tile").count() + 1) + ["Enter"]:
+    for key in ["Tab"] * (browser.locator(".tile, #notices a").count() + 1) + ["Enter"]:
         browser.keyboard.press(key)
     expect(browser.get_by_role("heading", level=1)).to_contain_text("serving/chat")
 
