@@ -125,7 +125,10 @@ def test_a_revert_is_no_retry_and_a_returning_revision_names_its_new_commit(worl
     assert last_event(world).what.startswith("the source is reverted to stable")
     commit = commit_as(world, "bob", {CHAT: NEW})
     commit_as(world, "other", README)
-    assert_names(world, "bob", commit)
+    world.poll()
+    assert last_event(world).who == "bob <bob@example.test> (source)"
+    world.poll(Command.RETRY)  # the very revision that was aborted needs it
+    assert f"commit {commit[:10]}), written by `bob`" in gate_text(world)
 
 
 def test_history_names_who_added_scaled_reconfigured_and_removed(world):
