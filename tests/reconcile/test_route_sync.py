@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.planner import route_sync
-from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.reconcile.support.routes import merge_steps, open_step
@@ -103,3 +103,10 @@ def test_clock_that_was_set_back_only_restarts_the_wait(halfway):
     halfway.later(minutes=2)
     halfway.poll()
     assert open_step(halfway) == "drained"
+
+
+def test_a_rollback_reports_the_deadline_that_later_passes_keep(halfway):
+    merge_steps(halfway, "all", "all-traffic", "drained", "complete")
+    halfway.later(hours=5)
+    reported = chat(halfway.poll(Command(CommandKind.ROLLBACK, immediate=True))).passes_at
+    assert halfway.now < reported == chat(halfway.poll()).passes_at

@@ -327,7 +327,9 @@ def immediate_rollback_deadline(
         wait = builder.limits.drain
     elif state.has_route and gate.partition is not None:
         wait = timedelta()  # more pods, for which `capacity` had no room before
-    return parse_timestamp(clocks.last_progress(state)) + wait
+    # `since.changed` gets its new time only when this plan is committed.
+    is_moving = builder.previous not in (None, state) and not state.since.progress
+    return (inputs.now if is_moving else parse_timestamp(clocks.last_progress(state))) + wait
 
 
 def is_absence_confirmed(inputs: PlanInput, builder: PlanBuilder) -> bool:
