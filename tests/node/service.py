@@ -18,6 +18,7 @@ from tests.servers.ports import NODE_ADDRESS
 
 PODS = f"/api/v1/namespaces/{OURS}/pods"
 _SECRETS = "/run/secrets/gitops-rollout"
+_VIEWER = "a-viewer-of-tests"
 
 
 @dataclass(frozen=True)
@@ -34,7 +35,9 @@ class Service:
         return self.node.kubectl("exec", f"--namespace={OURS}", f"deployment/{OURS}", "--", OURS, *words)
 
     def get(self, path):
-        response = requests.get(f"http://{self.pod()['status']['podIP']}:8080{path}", timeout=60)
+        response = requests.get(
+            f"http://{self.pod()['status']['podIP']}:8080{path}", auth=("", _VIEWER), timeout=60
+        )
         response.raise_for_status()
         return response.json()
 
@@ -87,6 +90,7 @@ def _settings(forge, receiver_port):
         "pipelines": [pipeline],
         "cache": "/var/cache/gitops-rollout",
         "listen": "0.0.0.0:8080",
+        "auth": {"tokenFile": f"{_SECRETS}/viewer"},
         "notify": [{"name": "team", "url": f"http://{NODE_ADDRESS}:{receiver_port}"}],
     }
 
@@ -97,5 +101,6 @@ def _secret(forge):
         "apiVersion": "v1",
         "kind": "Secret",
         "metadata": {"name": "gitops-rollout-git", "namespace": OURS},
-        "stringData": {key: file.read_text(encoding="utf-8") for key, file in files.items()},
+        "stringData": {key: file.read_text(encoding="utf-8") for key, file in files.items()}
+        | {"viewer": _VIEWER},
     }

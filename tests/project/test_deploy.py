@@ -149,7 +149,7 @@ def variables(container: Any) -> dict[str, str]:
 def test_probes_and_commands_work_whatever_the_settings_say(service: dict[str, Any]) -> None:
     (container,) = pod(service)["containers"]
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
-    assert settings(service).listen == ("0.0.0.0", ports["http"])
+    assert settings(service).listen == ("127.0.0.1", ports["http"])
     (probed,) = {container[probe]["httpGet"]["port"] for probe in ("livenessProbe", "readinessProbe")}
     assert variables(container) == {
         "GITOPS_ROLLOUT_METRICS_LISTEN": f"0.0.0.0:{ports[probed]}",

@@ -19,7 +19,7 @@
     {{- if ne $.Release.Namespace "gitops-rollout" }}{{ $_ := set . "namespace" $.Release.Namespace }}{{ end }}
   {{- end }}
 {{- end }}
-{{- merge $settings (dict "cache" "/var/cache/gitops-rollout") | toYaml }}
+{{- merge $settings (dict "cache" "/var/cache/gitops-rollout" "listen" "127.0.0.1:8080") | toYaml }}
 {{- end }}
 
 {{/* The settings accept a boolean in quotes too. */}}

@@ -22,7 +22,7 @@ identity:
   name: gitops-rollout
   mail: gitops-rollout@example.com
 interval: 30s
-listen: 0.0.0.0:8080
+listen: 127.0.0.1:8080  # for a port forward; an Ingress needs 0.0.0.0:8080 and auth
 jitter: 5s
 cache: /var/cache/gitops-rollout
 replicas: {inCluster: true}

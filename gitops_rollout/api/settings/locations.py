@@ -6,6 +6,7 @@ repeat a URL, because it may contain credentials.
 """
 
 import re
+from ipaddress import ip_address
 
 _CONTROL = re.compile(r"[\x00-\x20\x7f]")
 _SCHEME = re.compile(r"([a-z][a-z0-9+.-]*)://(.*)", re.ASCII | re.IGNORECASE)
@@ -67,6 +68,13 @@ def folders_overlap(folder: str, other_folder: str) -> bool:
     """Return whether two folders are equal, or one contains the other."""
     shorter, longer = sorted((folder, other_folder), key=len)
     return not shorter or f"{longer}/".startswith(f"{shorter}/")
+
+
+def is_loopback(host: str) -> bool:
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host.lower() == "localhost"
 
 
 def same_repository(url: str, other_url: str) -> bool:

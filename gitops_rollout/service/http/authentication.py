@@ -1,7 +1,7 @@
 """Require a token for routes: as a Bearer token, or from a browser as the password of HTTP Basic.
 
 Browsers repeat Basic credentials for every request of a page, including its event stream, so neither a
-cookie nor a token in a URL is needed.
+cookie nor a token in a URL is needed. Without tokens, a private route answers only on loopback.
 """
 
 import base64
@@ -17,11 +17,20 @@ from starlette.routing import BaseRoute, Mount, Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from gitops_rollout.api.errors import CredentialsRefused
+from gitops_rollout.api.settings.locations import is_loopback
 
 log = logging.getLogger("gitops_rollout")
 STILL_AUTHORIZED = "gitops_rollout.still_authorized"
 """Key of the ASGI scope that holds a function with which a long response checks its token again."""
 _CHALLENGE = {"WWW-Authenticate": 'Basic realm="gitops-rollout", charset="UTF-8"'}
+
+_NEEDS_AUTH = "without `auth` in the settings, this is served only on loopback; forward the port, or set auth"
+
+
+def is_local(scope: Scope) -> bool:
+    """Check the address that was called. Unlike the client's, no header or sidecar proxy changes it."""
+    host, _ = scope.get("server") or ("", 0)
+    return is_loopback(host)
 
 
 @dataclass(slots=True)
@@ -30,6 +39,8 @@ class TokenGuard:
 
     tokens: Callable[[], Sequence[str] | None]
     """Returns the valid tokens, or None if none is required. It is called for every request."""
+    is_private: bool = True
+    """Whether other addresses than loopback are refused while no token is required."""
     _last_logged_error: str = ""
 
     def protect(self, routes: Sequence[BaseRoute]) -> Sequence[BaseRoute]:
@@ -42,16 +53,15 @@ class TokenGuard:
 
     def _wrap(self, app: ASGIApp) -> ASGIApp:
         async def guarded_app(scope: Scope, receive: Receive, send: Send) -> None:
-            header = Headers(scope=scope).get("authorization", "")
-            if (refusal := self._refusal(header)) is not None:
+            if (refusal := self._refusal(scope)) is not None:
                 raise refusal
-            scope[STILL_AUTHORIZED] = lambda: self._refusal(header) is None
+            scope[STILL_AUTHORIZED] = lambda: self._refusal(scope) is None
             await app(scope, receive, send)
 
         return guarded_app
 
-    def _refusal(self, header: str) -> HTTPException | None:
-        """Return the error to answer with, or None if the Authorization header is accepted."""
+    def _refusal(self, scope: Scope) -> HTTPException | None:
+        """Return the error to answer with, or None if the request is accepted."""
         try:
             tokens = self.tokens()
         except CredentialsRefused as error:
@@ -60,7 +70,9 @@ class TokenGuard:
             self._last_logged_error = str(error)
             return HTTPException(503, "the service cannot read its access tokens; see its log")
         self._last_logged_error = ""
-        if tokens is None or _matches(_presented_token(header), tokens):
+        if tokens is None:
+            return HTTPException(403, _NEEDS_AUTH) if self.is_private and not is_local(scope) else None
+        if _matches(_presented_token(Headers(scope=scope).get("authorization", "")), tokens):
             return None
         message = "a valid token is required: send it as a Bearer token, or enter it as the password"
         return HTTPException(401, message, _CHALLENGE)

@@ -108,7 +108,10 @@ class Endpoints:
             lambda name, head: open_output_history(active.settings, pipelines[name], head),
             LiveData(jobs.board, lambda: active.settings),
         )
-        protected = TokenGuard(self._tokens).protect([*metrics.routes(), *dashboard.routes()])
+        protected = [
+            *TokenGuard(self._tokens, is_private=False).protect(metrics.routes()),
+            *TokenGuard(self._tokens).protect(dashboard.routes()),
+        ]
         return [*health.routes(), *protected, *Webhooks(pipelines, self._secrets, self.wake).routes()]
 
     def _tokens(self) -> Sequence[str] | None:

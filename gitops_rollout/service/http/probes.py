@@ -14,6 +14,7 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 
 from gitops_rollout.service.dashboard.status_board import StatusBoard
+from gitops_rollout.service.http.authentication import is_local
 from gitops_rollout.service.liveness import Liveness
 
 
@@ -30,7 +31,7 @@ class HealthProbes:
     settings_error: Callable[[], str] = lambda: ""
     """Returns why the latest settings file was refused, or an empty string."""
     may_show_messages: Callable[[], bool] = lambda: True
-    """Returns whether error messages may be shown.
+    """Returns whether error messages may be shown on loopback.
 
     If not, only error codes are, because probes need no token.
     """
@@ -48,12 +49,12 @@ class HealthProbes:
         lines = [f"{fault}: {', '.join(names)}\n" for fault, names in faults.items() if names]
         return PlainTextResponse("".join(lines) or "ok\n", 503 if lines else 200)
 
-    def answer_readyz(self, _request: Request) -> Response:
+    def answer_readyz(self, request: Request) -> Response:
         """List the state of each pipeline, and answer 503 until at least one has finished a pass.
 
         Waiting for all of them would let one hanging pipeline make the dashboard of the others unreachable.
         """
-        pipelines, detailed = sorted(self.pipelines), self.may_show_messages()
+        pipelines, detailed = sorted(self.pipelines), self.may_show_messages() and is_local(request.scope)
         awaiting_first_pass = self.liveness.awaiting_first_pass(pipelines)
         failures = self.board.failure_summaries(detailed=detailed)
         lines = [
