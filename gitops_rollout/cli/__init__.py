@@ -14,6 +14,6 @@ chooses. `working_tree` supplies uncommitted files, and `schema_options` reads `
 A command that changes a rollout goes through `command_runner` to `delivery`, which publishes it with a local
 pass or sends it to the service as a pull request comment. `approval` merges gates, and `fallback_cache` lets
 these commands run while the service holds the cache. `source_commit` commits in the user's checkout, as
-`retiring` does after a hand-over. `installed_accounts` finds what is left after leaving. Nearly all modules
-do I/O.
+`retiring` does for a hand-over, and `source_delivery` pushes that or opens its pull request.
+`installed_accounts` finds what is left after leaving. Nearly all modules do I/O.
 """

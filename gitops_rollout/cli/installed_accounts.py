@@ -8,13 +8,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from gitops_rollout.api.settings.installed import NAMESPACE
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cli.commands.adopt import kubectl_for, open_editor
 from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
 from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.setup.deploy.plan import PLAN_FILE, parse_plan
-from gitops_rollout.setup.deploy.service import NAMESPACE, NAMESPACE_FILE
+from gitops_rollout.setup.deploy.service import NAMESPACE_FILE
 from gitops_rollout.source.survey.units import dns_label
 
 

@@ -1,4 +1,4 @@
-"""The end of `adopt --take`: commit the change that keeps the stopped owners out of a rebuilt cluster."""
+"""The Git side of `adopt --take`: the commit that keeps the stopped owners out of a rebuilt cluster."""
 
 import time
 from dataclasses import dataclass, field, replace
@@ -7,7 +7,8 @@ from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.source_commit import open_source_copy
+from gitops_rollout.cli.source_commit import SourceCopy, open_source_copy, read_pushed
+from gitops_rollout.cli.source_delivery import ProposedChange, SourceDelivery
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.owners import Obstacle, OwnerState, with_obstacles
 from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, tool_object
@@ -37,12 +38,25 @@ class RetirementResult:
     has_checkout: bool = False
     is_unfinished: bool = False
     """Whether Git would still start an owner, and not only because the user has yet to push."""
+    proposed: ProposedChange | None = None
+    """The commit, while it waits for its merge. Nothing was stopped."""
 
     @property
     def retired(self) -> set[ObjectName]:
         recorded = (entry for entry in self.record.owners if entry.kind in API_VERSIONS)
         names = {tool_object(entry.kind, entry.namespace, entry.name) for entry in recorded}
         return names.union(self.plan.retired if self.is_committed else ())
+
+    @property
+    def is_undelivered(self) -> bool:
+        """Whether the source lacks a commit without which no owner should be stopped."""
+        return self.is_unfinished and bool(self.next_step)
+
+    def after(self, first: RetirementResult) -> RetirementResult:
+        """Include the commit that the same run has made before."""
+        if self.is_committed or not first.is_committed:
+            return self
+        return replace(self, plan=first.plan, is_committed=True)
 
     def is_retired(self, name: ObjectName) -> bool:
         return name in self.retired
@@ -53,6 +67,7 @@ class RetirementResult:
             "files": [*self.plan.files],
             "committed": self.is_committed,
             "next": self.next_step,
+            "pullRequest": self.proposed.url if self.proposed else "",
             "warnings": [*self.plan.warnings],
             "finished": not (self.is_unfinished or self.plan.holds or self.plan.unretired or self.next_step),
         }
@@ -86,9 +101,12 @@ class Retiring:
             return RetirementResult()
         return replace(self, commits=False, pushes=False).run(_as_if_stopped(survey))
 
-    def stop_by_commit(self, hand_over: HandOver, survey: Survey) -> Survey:
-        """Retire the owners first, and wait until Argo CD ignores those that no sync window can stop."""
-        result = self.run(_as_if_stopped(survey))
+    def retire_first(self, survey: Survey) -> RetirementResult:
+        """Bring the commit into the source while the owners still run, so that a refusal stops nothing."""
+        return self.run(_as_if_stopped(survey))
+
+    def await_skipping(self, hand_over: HandOver, survey: Survey, result: RetirementResult) -> Survey:
+        """After `retire_first`, wait until Argo CD ignores the owners that no sync window can stop."""
         if result.next_step:
             raise Refused(f"the hand-over was not made. {result.next_step}")
         hand_over.skip_retired(survey, result.retired)
@@ -105,8 +123,12 @@ class Retiring:
             return RetirementResult()
         runner = self.runner
         copy = open_source_copy(runner, self.commit)
+        pushed = read_record(runner.reader.parser.repository, self.commit) or RetirementRecord()
         try:
             record = copy.read_record()
+            if self.pushes and _is_ahead(pushed, record) and not _is_ahead(record, pushed):
+                # The checkout could not follow the merge, and must not propose the same change again.
+                copy, record = SourceCopy(read_pushed(runner, self.commit), None, copy.branch), pushed
             plan = Retirer(copy.files, runner.pipeline, survey.tools, record, self.accepted).plan(
                 survey.owners
             )
@@ -121,16 +143,21 @@ class Retiring:
         except Refused as error:
             step = f"{_DANGER}: {error}. Then run: gitops-rollout adopt --take"
             return RetirementResult(next_step=step, is_unfinished=True)
-        pushed = read_record(runner.reader.parser.repository, self.commit) or RetirementRecord()
-        push = copy.describe_push() if plan.files or _is_ahead(record, pushed) else ""
-        if push and self.pushes:
-            push = "" if copy.push() else f"The commit could not be pushed. {push}"
-        return replace(
-            result,
-            is_committed=bool(plan.files),
-            next_step=f"{push}. Until then, {_DANGER}." if push else "",
-            is_unfinished=bool(plan.holds or (push and self.pushes)),
-        )
+        result = replace(result, is_committed=bool(plan.files), is_unfinished=bool(plan.holds))
+        return self._deliver(copy, result) if plan.files or _is_ahead(record, pushed) else result
+
+    def _deliver(self, copy: SourceCopy, result: RetirementResult) -> RetirementResult:
+        delivery = SourceDelivery(self.runner)
+        if not self.pushes or copy.checkout is None or copy.checkout.is_source:
+            push = delivery.describe_push(copy, "gitops-rollout adopt --take --push")
+            step = f"{push}. Until then, {_DANGER}." if push else ""
+            return replace(
+                result, next_step=step, is_unfinished=result.is_unfinished or bool(push and self.pushes)
+            )
+        if (proposed := delivery.deliver(copy.checkout, _MESSAGE, is_new=result.is_committed)) is None:
+            return result
+        step = f"{proposed.next_step}. Then run: gitops-rollout adopt --take --push"
+        return replace(result, is_committed=False, next_step=step, is_unfinished=True, proposed=proposed)
 
 
 def with_retirement(survey: Survey, preview: RetirementResult, *, may_push: bool) -> Survey:

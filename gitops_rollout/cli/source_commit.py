@@ -8,7 +8,7 @@ from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.infra.git.checkout import Checkout, locate_checkout
 from gitops_rollout.infra.git.local_trees import DiskTree
-from gitops_rollout.infra.git.user_checkout import commit_new_files, list_ignored, list_uncommitted, push_head
+from gitops_rollout.infra.git.user_checkout import commit_new_files, list_ignored, list_uncommitted
 from gitops_rollout.service.pipeline.connections import resolve_repository_url
 from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.source.retired_owners import RECORD_FILE, RetirementRecord, read_record
@@ -44,16 +44,6 @@ class SourceCopy:
             for path, raw in former.items():
                 _write(root / path, raw)
             raise
-
-    def push(self) -> bool:
-        """Return whether the source's branch now has the checkout's commits."""
-        checkout = self.checkout
-        return checkout is not None and checkout.branch == self.branch and push_head(checkout.root)
-
-    def describe_push(self) -> str:
-        if self.checkout is not None and self.checkout.branch != self.branch:
-            return f"Merge that commit into {self.branch}"
-        return "" if self.checkout is not None and self.checkout.is_source else "Run `git push`"
 
 
 def open_source_copy(runner: PipelineRunner, commit: str) -> SourceCopy:

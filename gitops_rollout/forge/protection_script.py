@@ -160,11 +160,11 @@ api "repos/$REPOSITORY/labels/"{in_url} >/dev/null 2>&1 ||
 """
 
 
-def protection_script(forge: ForgeSettings, branch: str, app_id: str | None) -> str:
+def protection_script(forge: ForgeSettings, branch: str, app_id: str | None, *, find_ca: str = "") -> str:
     """Return a POSIX shell script that protects `branch` of the forge's repository.
 
     `app_id` is the client ID or the number of the service's GitHub App. None means the App in `forge`, if it
-    has one, and otherwise a user's account.
+    has one, and otherwise a user's account. `find_ca` is a shell word to use for the forge's CA file.
     """
     # BRANCH is used inside JSON strings.
     values = {"branch": json.dumps(branch, ensure_ascii=False)[1:-1], "branch_in_url": quote(branch, safe="")}
@@ -188,7 +188,8 @@ def protection_script(forge: ForgeSettings, branch: str, app_id: str | None) -> 
         steps = _CURL + _GITEA
     assignments = "".join(f"{name.upper()}={shlex.quote(value)}\n" for name, value in values.items())
     if forge.ca_file:
-        assignments += f'[ -n "${{CA_FILE:-}}" ] || CA_FILE={shlex.quote(forge.ca_file)}\n'
+        default = find_ca or shlex.quote(forge.ca_file)
+        assignments += f'[ -n "${{CA_FILE:-}}" ] || CA_FILE={default}\n'
     account_help, account = (_ACCOUNT_HELP, _ACCOUNT) if "$ACCOUNT" in steps else ("", "")
     return (
         f"{_HEADER}{account_help}set -eu\n{assignments}{account}APPROVALS=${{APPROVALS:-1}}\n{steps}{_DONE}"

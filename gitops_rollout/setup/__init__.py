@@ -14,5 +14,5 @@ policies. The decisions are in `proposal`, which is pure, and the sub-package `i
   the cluster as expected.
 
 `install` applies the installation, and `retirement` records a hand-over in Git. `doctor` checks that a
-pipeline can do its work. `export` is the way out again.
+pipeline can do its work, and `sync_secrets` judges a sync tool's login. `export` is the way out again.
 """

@@ -107,7 +107,10 @@ class Production:
         (home / "token").write_text(gitea.token(ACCOUNT, *scopes) + "\n")
         (home / "ca.crt").write_bytes(gitea.authority.read_bytes())
         self.token = gitea.token(MEL, "write:repository")
-        self.guide.environment |= {"ADMIN_TOKEN": gitea.token("root", "write:repository"), "ACCOUNT": ACCOUNT}
+        self.guide.environment |= {
+            "ADMIN_TOKEN": gitea.token("root", "write:repository", "write:user"),
+            "ACCOUNT": ACCOUNT,
+        }
         self.guide.shell(
             f"git init -q -b main && git remote add origin {self.url}\n"
             "git config push.autoSetupRemote true; git config http.sslCAInfo ~/ca.crt\n"
@@ -121,6 +124,32 @@ class Production:
             (self.guide.folder / name).parent.mkdir(parents=True, exist_ok=True)
             (self.guide.folder / name).write_text(text)
         self.guide.shell("git add . && git commit -q -m Change && git push -q")
+
+    def require_reviews(self):
+        """Let nobody push to the source branch."""
+        rule = {"rule_name": "main", "required_approvals": 1, "dismiss_stale_approvals": True}
+        self.gitea.ask("root", "POST", f"/repos/{self.repository}/branch_protections", rule)
+
+    def propose(self, files):
+        """Bring these files, and the checkout's commits, into the source by a reviewed pull request."""
+        for name, text in files.items():
+            (self.guide.folder / name).write_text(text)
+        branch = f"change-{next(_NUMBERS)}"
+        self.guide.shell(
+            "git add . && { git diff --quiet HEAD || git commit -q -m Change; }\n"
+            f"git push -q origin HEAD:refs/heads/{branch}"
+        )
+        body = {"base": "main", "head": branch, "title": "Change"}
+        request = self.gitea.ask("root", "POST", f"/repos/{self.repository}/pulls", body)
+        self.merge(request, "squash")
+        self.guide.shell("git fetch -q && git reset -q --hard origin/main")
+
+    def list_pull_requests(self, base, state="open"):
+        requests = self.gitea.ask(MEL, "GET", f"/repos/{self.repository}/pulls?state={state}")
+        return [request for request in requests if request["base"]["ref"] == base]
+
+    def merge(self, request, style="merge"):
+        eventually(lambda: self._try_merge(f"/repos/{self.repository}/pulls/{request['number']}", style))
 
     def apply(self, value):
         answer = self.tool.objects.apply(value, "kubectl")
@@ -294,15 +323,14 @@ class Production:
         for request in self.gitea.ask(MEL, "GET", f"/repos/{self.repository}/pulls?state=open"):
             if request["draft"]:
                 continue
-            path = f"/repos/{self.repository}/pulls/{request['number']}"
-            eventually(lambda path=path: self._try_merge(path))
+            self.merge(request)
             self.merged.append(request["title"])
 
-    def _try_merge(self, path):
+    def _try_merge(self, path, style):
         """Gitea handles a push in the background. Until then it refuses merges, and dismisses approvals."""
         self.gitea.ask(MEL, "POST", f"{path}/reviews", {"event": "APPROVED"})
         try:
-            self.gitea.ask(MEL, "POST", f"{path}/merge", {"Do": "merge"})
+            self.gitea.ask(MEL, "POST", f"{path}/merge", {"Do": style})
         except AssertionError as error:
             if not re.search("try again later|enough approvals", str(error)):
                 raise

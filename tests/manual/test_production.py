@@ -12,6 +12,8 @@ from itertools import islice
 
 import pytest
 
+from gitops_rollout.api.settings.secret_files import choose_key
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.manual.guide import DOCS, follows, read_commands
 from tests.manual.pod import running_service_pods
 from tests.manual.production import BAD, SET_UP, THREE_COMMANDS, WORKLOADS, install, open_production
@@ -151,12 +153,18 @@ def test_three_commands_install_and_a_second_run_sends_edited_settings(guide, pr
             "echo 0123456789abcdef > ~/viewer\n"
             "printf 'listen: 127.0.0.1:8080\\nauth: {tokenFile: ~/viewer}\\n' >> gitops-rollout.yaml"
         )
+        assert "lacks your changes to gitops-rollout.yaml" in guide.shell("gitops-rollout install --yes", 1)
+        production.push({})
         again = guide.shell("unset ADMIN_TOKEN; gitops-rollout install --yes")
 
     assert ("Protect" in again, "Hand over" in again) == (False, False)
     newest = max(tmp_path.glob("pod-?"))
     assert "tokenFile" in guide.shell("kubectl -n gitops-rollout get configmap gitops-rollout -o yaml")
-    assert (newest / "run/secrets/gitops-rollout/token").read_text() == "0123456789abcdef\n"
+    in_pod = load_settings(newest / "etc/gitops-rollout/gitops-rollout.yaml")
+    assert in_pod.pipelines[0].output.credentials.password_file.startswith(str(newest))
+    assert (
+        newest / "run/secrets/gitops-rollout" / choose_key("~/viewer")
+    ).read_text() == "0123456789abcdef\n"
     assert production.pods() == adopted
 
 

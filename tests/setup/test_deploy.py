@@ -10,7 +10,10 @@ from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.infra.git.local_trees import DiskTree
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from gitops_rollout.setup.deploy.installation import build_installation
+from gitops_rollout.setup.deploy.plan import PLAN_FILE, parse_plan
+from gitops_rollout.setup.deploy.self_sync import PlaceInSource
 from gitops_rollout.setup.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
@@ -65,6 +68,10 @@ def pod_settings(objects):
     return yaml.safe_load(text)
 
 
+def logins(installation):
+    return parse_plan(installation.files[PLAN_FILE].encode()).home.logins
+
+
 def run_secrets_script(folder, **files):
     """Run the script with a kubectl that only logs. Return the `create` commands."""
     log, kubectl = folder / "calls", folder / "bin/kubectl"
@@ -99,13 +106,11 @@ def test_one_overlay_has_forge_cluster_prometheus_and_authority(tmp_path):
     token, authority = tmp_path / "my token", tmp_path / "ca.crt"
     token.touch()
     authority.touch()
-    ours, flux = run_secrets_script(
-        tmp_path, PASSWORD_FILE=token, CA_FILE=authority, READ_TOKEN_FILE=token, READ_CA_FILE=authority
-    )
+    (ours,) = run_secrets_script(tmp_path, PASSWORD_FILE=token, CA_FILE=authority, SKIP_LOGINS=1)
     assert ours.startswith("--context=production create secret generic gitops-rollout-git")
     assert f"--from-file=password={token} --from-file=ca={authority}" in ours
     secret = objects["GitRepository", "rollouts"]["spec"]["secretRef"]["name"]
-    assert f"generic {secret} --namespace=flux-system" in flux
+    assert [(login.namespace, login.secret) for login in logins(installation)] == [("flux-system", secret)]
 
 
 def test_the_secrets_script_can_check_its_files_first_and_names_the_variable_of_a_missing_one(tmp_path):
@@ -114,14 +119,14 @@ def test_the_secrets_script_can_check_its_files_first_and_names_the_variable_of_
     token.touch()
 
     def check(**variables):
-        files = dict.fromkeys(("PASSWORD_FILE", "CA_FILE", "READ_TOKEN_FILE", "READ_CA_FILE"), str(token))
+        files = dict.fromkeys(("PASSWORD_FILE", "CA_FILE"), str(token))
         environment = {"PATH": "", "CHECK_ONLY": "1"} | files | variables  # so it cannot run kubectl
         command = ["/bin/sh", str(tmp_path / "create-secrets.sh")]
         return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
     assert check().returncode == 0
-    missing = check(READ_TOKEN_FILE="absent")
-    assert (missing.returncode, "set READ_TOKEN_FILE" in missing.stderr) == (1, True)
+    missing = check(PASSWORD_FILE="absent")
+    assert (missing.returncode, "set PASSWORD_FILE" in missing.stderr) == (1, True)
 
 
 @pytest.mark.parametrize("served", [(), ("SecurityContextConstraints",)])
@@ -153,7 +158,45 @@ def test_flux_reads_the_output_with_the_access_that_it_has_to_the_source(tmp_pat
     source, parent = objects["GitRepository", "rollouts"], objects["Kustomization", "rollouts"]
     assert source["spec"].items() >= {**access, "ref": {"branch": "rollouts"}}.items()
     assert source["metadata"]["namespace"] == parent["spec"]["targetNamespace"] == "flux"
-    assert "READ_" not in installation.files["create-secrets.sh"]
+    assert [login.secret for login in logins(installation)] == ["deploy-key"]
+
+
+@pytest.mark.parametrize("tool", SyncTool)
+@pytest.mark.parametrize(("has_token", "start"), [(False, "ssh://git@"), (True, "https://")])
+def test_github_is_read_with_a_deploy_key_unless_the_user_has_a_token(tool, has_token, start):
+    urls = {side: {"url": f"https://github.com/acme/{side}.git"} for side in ("source", "output")}
+    installation = build_installation(
+        {"pipelines": [PIPELINE | urls | {"forge": {"type": "github"}}]},
+        None,
+        tool,
+        ClusterFacts(),
+        settings_file="../gitops-rollout.yaml",
+        place=PlaceInSource("install", "gitops-rollout.yaml"),
+        has_token=has_token,
+    )
+    output, source = logins(installation)
+    assert (output.url, source.url) == tuple(
+        f"{start}github.com/acme/{side}.git" for side in ("output", "source")
+    )
+    assert output.secret != source.secret
+    assert output.url in installation.files["sync.yaml"]
+    assert source.url in installation.files["self-sync.yaml"]
+
+
+@pytest.mark.parametrize(
+    "change", [{"apply": True}, {"source": {"url": URL, "signatures": {"gpgKeysFile": "keys"}}}]
+)
+def test_no_sync_tool_applies_the_installation_under_direct_apply_or_past_signatures(change):
+    place = PlaceInSource("install", "gitops-rollout.yaml")
+    installation = build_installation(
+        {"pipelines": [PIPELINE | change]},
+        None,
+        SyncTool.FLUX,
+        ClusterFacts(),
+        settings_file="../s",
+        place=place,
+    )
+    assert "self-sync" not in str(installation.files)
 
 
 def test_argocd_gets_the_url_project_and_root_of_each_pipeline(tmp_path):
@@ -224,6 +267,24 @@ def test_init_commits_the_folder_and_uses_an_app_over_https(user):
     assert in_pod["credentials"]["output"] == {"githubApp": {"id": "Iv23li", "keyFile": f"{SECRETS}/key"}}
     assert user.git("status", "--porcelain") == ""
     assert "the private key" not in user.git("show")
+    assert str(user.folder) not in user.git("show")
+
+
+def test_committed_settings_find_each_machines_own_files(user, monkeypatch):
+    user.has({"specs/chat.yaml": serving()})
+    user.git("remote", "set-url", "origin", "https://localhost/acme/specs.git")
+    user("init", "--password-file", user.folder / "token", "--commit")
+
+    def find_token(checkout):
+        return load_settings(checkout / "gitops-rollout.yaml").pipelines[0].output.credentials.password_file
+
+    user.git("clone", "-q", ".", str(other := user.folder / "other"))
+    assert (find_token(user.checkout), find_token(other)) == (
+        str(user.folder / "token"),
+        f"{SECRETS}/password",
+    )
+    monkeypatch.setenv("PASSWORD_FILE", "/keys/mine")
+    assert find_token(other) == "/keys/mine"
 
 
 @pytest.mark.parametrize("applies", [True, False])

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from gitops_rollout.api.settings.installed import Installed
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.infra.git.local_trees import DiskTree
-from gitops_rollout.setup.deploy.pod_settings import build_pod_settings
 from gitops_rollout.setup.install.folder import open_folder
 from gitops_rollout.setup.live_cluster import read_cluster
 from gitops_rollout.setup.proposal.home import HomeChoice
@@ -58,7 +58,7 @@ def homes():
     folder = open_folder(Path("install"), Path("gitops-rollout.yaml"))
     return [
         f"{pipeline['name']}.{name}"
-        for pipeline in build_pod_settings(folder.settings, folder.plan.home.place).document["pipelines"]
+        for pipeline in Installed(folder.plan.home.place["context"]).adapt(folder.settings)["pipelines"]
         for name in ("cluster", "syncCluster")
         if pipeline.get(name, {}).get("inCluster")
     ]
@@ -169,8 +169,12 @@ def test_port_forward_of_another_cluster_is_not_replaced(user, clusters, monkeyp
     user.has(fleet(*NAMES))
     urls = [f"--prometheus={name}=http://localhost/{name}" for name in NAMES]
     user("init", "--deploy", "install", "--apply", *CONTEXTS, *urls)
+    (service,) = (value for value in build_kustomization(Path("install")) if value["kind"] == "Deployment")
+    installed = Installed(
+        **json.loads(service["spec"]["template"]["spec"]["containers"][0]["env"][-1]["value"])
+    )
     assert [
-        pipeline["metrics"]["url"] for pipeline in read("service/gitops-rollout.yaml")[0]["pipelines"]
+        pipeline["metrics"]["url"] for pipeline in installed.adapt({"pipelines": user.pipelines})["pipelines"]
     ] == [
         "http://localhost/staging",
         "http://prometheus.obs.svc:9090",
@@ -205,7 +209,11 @@ def test_remote_cluster_gets_monitors_and_its_own_sync_objects(user, clusters):
         "rollout-checks-kthena-router",
     }
     assert names("clusters/staging", "RoleBinding") == {"gitops-rollout-request-flux-sync"}
-    assert names("", "Kustomization") == {"prod-eu.rollouts"}
+    assert names("", "Kustomization") == {
+        "prod-eu.rollouts",
+        "gitops-rollout-installation",
+        "gitops-rollout-settings",
+    }
 
 
 @slow
@@ -403,6 +411,9 @@ def test_printed_commands_give_the_service_a_working_account(user, server, stagi
     staging.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "serving"}})
     for command in result["deployment"]["commands"][:2]:
         subprocess.run(["sh", "-c", command], check=True)
+    assert str(user.folder) not in "".join(
+        file.read_text() for file in Path("install").rglob("*") if file.is_file()
+    )
     assert "token:" not in "".join(file.read_text() for file in Path().glob("*") if file.is_file())
     secret = server.ask("GET", "/api/v1/namespaces/gitops-rollout/secrets/gitops-rollout-git").body
     written = user.folder / "in-the-pod"

@@ -10,7 +10,7 @@ identical objects ours. It ends with a commit in the user's checkout that retire
 import copy
 import shlex
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -34,6 +34,7 @@ from gitops_rollout.cli.printing.tables import show_rows
 from gitops_rollout.cli.retiring import RetirementResult, Retiring, with_retirement
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
+from gitops_rollout.cli.source_delivery import SourceDelivery
 from gitops_rollout.cluster.apply.adoption import (
     Adopter,
     Adoption,
@@ -92,7 +93,7 @@ def adopt(  # noqa: PLR0917
         typer.Option("--accept", metavar="ID", help="Go on despite these holds (KIND/NAME:FIELD,...)"),
     ] = "",
     push: Annotated[
-        bool, typer.Option("--push", help="With --take: push the checkout after its commit")
+        bool, typer.Option("--push", help="With --take: push the commit first, or open its pull request")
     ] = False,
 ) -> None:
     """Show what applying the output branch would change in the running workloads.
@@ -118,7 +119,9 @@ def adopt(  # noqa: PLR0917
         console.show_json(outcome.to_json())
     else:
         outcome.show()
-    if take and not outcome.is_made:
+    if outcome.retirement.proposed:
+        console.show_message("note", "the hand-over waits for that merge; this run has stopped nothing")
+    elif take and not outcome.is_made:
         level = "warning" if outcome.takes_fields else "refused"
         console.show_message(level, "the hand-over was not made; see above")
     elif take and outcome.retirement.is_unfinished:
@@ -199,6 +202,8 @@ def run_adoption(  # noqa: PLR0915
         open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
         open_sync_editor(runner) as sync_editor,
     ):
+        if push:
+            SourceDelivery(runner).update_checkout()
         report = (
             _untrack_and_preview(runner, editor, sync_editor) if take else runner.preview(datetime.now(UTC))
         )
@@ -228,22 +233,28 @@ def run_adoption(  # noqa: PLR0915
         survey = with_retirement(found, retiring.preview(found), may_push=push or not take)
         adopter = _build_adopter(runner.pipeline, former_pipeline, variables)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
-        takes_fields = takes_fields and not is_held
+        is_refused = is_held or report.refused or report.has_blocked_workload
+        first = RetirementResult()
+        is_possible = take and push and not (is_refused or survey.is_blocked)
+        if is_possible and (
+            has_returned or not _would_change(plan_adoption(output, cluster, take=False, adopter=adopter))
+        ):
+            first = retiring.retire_first(survey)
+        take = take and not first.is_undelivered
+        takes_fields = takes_fields and take and not is_held
         output = _prepare_taking(runner, cluster, report) if takes_fields else output
         by_folder = plan_adoption(output, cluster, take=takes_fields, adopter=adopter)
-        would_change = not (take and has_returned) and any(
-            adoption.effect in (AdoptionEffect.CHANGES, AdoptionEffect.REFUSED)
-            for adoption in by_folder.values()
-        )
-        is_refused = would_change or is_held or report.refused or report.has_blocked_workload
+        would_change = not (retiring.commits and has_returned) and _would_change(by_folder)
+        is_refused = is_refused or would_change
         # While the output differs from what runs, a working owner is better than none.
         if take and not (is_refused and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)):
             if found.is_blocked and not survey.is_blocked:
-                survey = retiring.stop_by_commit(hand_over, survey)
+                survey = retiring.await_skipping(hand_over, survey, first)
             survey = hand_over.run(survey)
-        retirement = RetirementResult()
-        if not is_refused or any(owner.state is OwnerState.STOPPED for owner in survey.owners):
-            retirement = retiring.run(survey)
+        retirement = first
+        is_stopped = any(owner.state is OwnerState.STOPPED for owner in survey.owners)
+        if not first.is_undelivered and (is_stopped or not is_refused):
+            retirement = retiring.run(survey).after(first)
         if take:
             hand_over.skip_retired(survey, retirement.retired)
             survey = _outlast_self_heal(hand_over, survey)
@@ -261,6 +272,10 @@ def run_adoption(  # noqa: PLR0915
     return AdoptionOutcome(
         where, report, survey, retirement, rows, problems, would_change, is_held, takes_fields, unused
     )
+
+
+def _would_change(by_folder: Mapping[str, Adoption]) -> bool:
+    return any(each.effect in (AdoptionEffect.CHANGES, AdoptionEffect.REFUSED) for each in by_folder.values())
 
 
 def _outlast_self_heal(hand_over: HandOver, survey: Survey) -> Survey:

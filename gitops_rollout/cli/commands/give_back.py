@@ -31,7 +31,8 @@ from gitops_rollout.cli.installed_accounts import InstalledAccounts
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
-from gitops_rollout.cli.source_commit import open_source_copy, read_pushed, require_record
+from gitops_rollout.cli.source_commit import SourceCopy, open_source_copy, read_pushed, require_record
+from gitops_rollout.cli.source_delivery import SourceDelivery
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.sync_tools.giving_back import (
     is_up_to_date,
@@ -52,11 +53,15 @@ from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.setup.retirement.bootstrap import name_bootstrap
 from gitops_rollout.setup.retirement.restoring import Restorer
 from gitops_rollout.setup.retirement.return_cost import Cost, Return, assess_return, count_ready
+from gitops_rollout.source.lint.manifests.sync_objects import is_self_sync
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.survey.builds import Builder
 from gitops_rollout.workloads.registry import workload_ref
 
 _SERVICE = ObjectName("apps", "Deployment", "gitops-rollout", "gitops-rollout")
+_STOP_SYNCING = "Stop creating the sync objects of gitops-rollout"
+_GIVE_BACK = "Give the workloads back to their old owners"
+_AWAIT_FETCH = "Let the cluster fetch that commit"
 _ROUNDS = 15
 _ROUND_SECONDS = 1.0
 
@@ -72,11 +77,13 @@ def give_back(
         bool,
         typer.Option("--exported", help="After `export`: only stop syncing the output, and resume no owner"),
     ] = False,
+    *,
+    push: Annotated[bool, typer.Option("--push", help="Push each commit, or open its pull request")] = False,
 ) -> None:
     """Return the workloads to the Flux or Argo CD objects that deployed them before.
 
     It first says whether that restarts pods. Run it in a checkout of the source, and again after each step
-    that it prints. It commits, but never pushes. To leave without any restart, use `export` instead.
+    that it prints. It commits, and pushes only with --push. To leave without any restart, use `export`.
 
     Examples:
       gitops-rollout give-back --dry-run
@@ -91,6 +98,8 @@ def give_back(
         open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
         open_sync_editor(runner) as sync_editor,
     ):
+        if push and not dry_run:
+            SourceDelivery(runner).update_checkout()
         report = runner.preview(datetime.now(UTC))
         if not report.source_commit or report.source_error:
             raise Refused("the source cannot be read, so the old owners cannot be checked against it")
@@ -105,9 +114,9 @@ def give_back(
         )
         folders = ("/".join(folder) for folder in output.workload_trees)
         generated = {manifest.name for folder in folders for manifest in read_manifests(output, folder)}
-        options = " --restart" * restart + " --exported" * exported + where.cli_options
+        options = " --restart" * restart + " --exported" * exported + " --push" * push + where.cli_options
         leaving = _Leaving(
-            runner, cluster, hand_over, report, source, generated, f"gitops-rollout give-back{options}"
+            runner, cluster, hand_over, report, source, generated, f"gitops-rollout give-back{options}", push
         )
         if not exported and leaving.has_objects_to_return:
             costs = leaving.show_costs()
@@ -130,6 +139,15 @@ class _Leaving:
     generated: set[ObjectName]
     """The objects in the workloads' folders of the output."""
     command: str
+    pushes: bool
+
+    def _deliver(self, copy: SourceCopy, message: str, *, is_new: bool) -> str:
+        """Return the user's next step for a commit that the source lacks."""
+        delivery = SourceDelivery(self.runner)
+        if self.pushes and copy.checkout and not copy.checkout.is_source:
+            proposed = delivery.deliver(copy.checkout, message, is_new=is_new)
+            return proposed.next_step if proposed else _AWAIT_FETCH
+        return delivery.describe_push(copy, f"{self.command} --push") or _AWAIT_FETCH
 
     @cached_property
     def _survey(self) -> Survey:
@@ -170,7 +188,15 @@ class _Leaving:
         users = [*sorted(self._bootstrap & self._survey.tools.objects.keys()), *users]
         # Without its sync objects, a service that other pipelines need changes nothing here.
         may_stay = self._has_other_pipelines and not self.runner.pipeline.apply
-        return [_SERVICE, *users] if not may_stay and self.cluster.live("apps/v1", _SERVICE) else users
+        if may_stay:
+            return users
+        service = [_SERVICE] if self.cluster.live("apps/v1", _SERVICE) else []
+        return [*self._self_syncs, *service, *users]
+
+    @cached_property
+    def _self_syncs(self) -> list[ObjectName]:
+        """The objects that apply the installation, and so would create the service again."""
+        return [name for name, live in self._survey.tools.objects.items() if is_self_sync(live)]
 
     @property
     def _has_other_pipelines(self) -> bool:
@@ -179,13 +205,20 @@ class _Leaving:
     def _describe_deletion(self) -> Iterator[str]:
         pipeline = self.runner.pipeline
         yield f"Delete {first_few(self._users)}, which deletes no workload:"
+        yield from self._list_deletions([name for name in self._users if name in self._self_syncs])
         if _SERVICE in self._users:
             advice = (
                 "install it again at the end" if self._has_other_pipelines else "or its whole installation"
             )
             yield f"  {_delete(pipeline.cluster, [_SERVICE])}  # {advice}"
-        for namespace in dict.fromkeys(name.namespace for name in self._users if name != _SERVICE):
-            names = [name for name in self._users if name.namespace == namespace and name != _SERVICE]
+        yield from self._list_deletions(
+            [name for name in self._users if name not in (_SERVICE, *self._self_syncs)]
+        )
+
+    def _list_deletions(self, sync_objects: Sequence[ObjectName]) -> Iterator[str]:
+        pipeline = self.runner.pipeline
+        for namespace in dict.fromkeys(name.namespace for name in sync_objects):
+            names = [name for name in sync_objects if name.namespace == namespace]
             yield f"  {_delete(pipeline.separate_sync_cluster or pipeline.cluster, names)}"
 
     @property
@@ -226,11 +259,11 @@ class _Leaving:
         pushed = require_record(read_pushed(self.runner, self.source.commit))
         lines = []
         if files := self._restorer.remove_bootstrap():
-            copy.commit(files, "Stop creating the sync objects of gitops-rollout")
+            copy.commit(files, _STOP_SYNCING)
             lines.append("Committed the removal of the object that creates the output's sync objects.")
         syncers = self._survey.tools.syncers.values()
         if files or self.runner.pipeline.name in pushed.bootstrap:
-            push = copy.describe_push() or "Let the cluster fetch that commit"
+            push = self._deliver(copy, _STOP_SYNCING, is_new=bool(files))
             lines.append(f"{push}, and wait until that is synced.")
         elif parents := [each.name for each in syncers if self._bootstrap.intersection(each.objects or ())]:
             lines.append(
@@ -259,7 +292,6 @@ class _Leaving:
             return
         pipeline = self.runner.pipeline
         copy = open_source_copy(self.runner, self.source.commit)
-        push = copy.describe_push() or "Let the cluster fetch that commit"
         pushed = require_record(read_pushed(self.runner, self.source.commit))
         files = self._restorer.restore_owners()
         if files and copy.checkout is None:
@@ -267,9 +299,11 @@ class _Leaving:
         for live, edit in list(list_releases(self._survey, self._returned)):
             self.hand_over._edit(live, edit, self._survey.tools)
         if files:
-            copy.commit(files, "Give the workloads back to their old owners")
+            copy.commit(files, _GIVE_BACK)
+            push = self._deliver(copy, _GIVE_BACK, is_new=True)
             yield f"Committed the old owners as they were. {push}. Afterwards, run: {self.command}"
         elif any(owner.pipeline == pipeline.name for owner in pushed.owners):
+            push = self._deliver(copy, _GIVE_BACK, is_new=False)
             yield f"The source still has the old owners retired. {push}. Afterwards, run: {self.command}"
         else:
             yield from self._resume()

@@ -14,6 +14,7 @@ from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object, mapping, sequence
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
+from gitops_rollout.api.settings.secret_files import SECRET_FOLDER, find_key, list_files
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
@@ -33,11 +34,13 @@ from gitops_rollout.cli.selection import (
 )
 from gitops_rollout.infra.git.checkout import Checkout, locate_checkout
 from gitops_rollout.infra.git.local_trees import DiskTree
+from gitops_rollout.service.pipeline.local_files import SharedSettings, share_settings
 from gitops_rollout.service.pipeline.settings_file import (
     DEFAULT_SETTINGS_FILE,
     load_limits,
     load_settings,
     read_settings_document,
+    read_written,
 )
 from gitops_rollout.setup.init.deployment import Target, add_deployment, over_https, parse_target
 from gitops_rollout.setup.init.earlier_run import EarlierRun, load_run
@@ -408,6 +411,10 @@ def _deploy_existing(
         raise BadSettings(
             f"{config}: Flux needs `flux: true` under `output` of each pipeline. Add it, and run this again"
         )
+    elif checkout and (own := [path for _, path in list_files(read_written(config)) if not find_key(path)]):
+        names = first_few([*dict.fromkeys(own)])
+        task = f"Only you have {names}. In {config}, write {SECRET_FOLDER}/NAME, and set NAME_FILE to yours."
+        proposal = replace(proposal, to_do=(*proposal.to_do, task))
     steps = NextSteps(proposal, branch, checkout, config, True, commit, deployment)
     _write_and_report(steps, None, form, run, dry_run=dry_run)
 
@@ -418,12 +425,17 @@ def _write_and_report(
     """Write the files and print the summary. Without `opened`, the settings exist and are not revised."""
     may_ask = steps.deployment is not None and form is OutputFormat.TEXT and not dry_run
     steps = replace(steps, proposal=_settle_manual_syncs(steps.proposal, may_ask=may_ask))
-    proposal, checkout, config = steps.proposal, steps.checkout, steps.config
-    writes_files, commit = steps.writes_files, steps.is_committed
+    proposal, checkout, config, writes_files = (
+        steps.proposal,
+        steps.checkout,
+        steps.config,
+        steps.writes_files,
+    )
     folder = checkout.root if checkout else config.parent / PROPOSAL_FOLDER
     new_files = {Path(os.path.relpath(folder / name)): content for name, content in proposal.files.items()}
-    has_settings = opened is not None or proposal.settings != read_settings_document(config)
-    settings_file = {config: emit(proposal.settings, sort=False)} if has_settings else {}
+    shared = share_settings(proposal.settings, config)
+    has_settings = opened is not None or _would_change_settings(config, proposal.settings, shared, run)
+    settings_file = {config: emit(shared.document, sort=False)} if has_settings else {}
     files = {**(new_files if writes_files or dry_run else {}), **settings_file}
     installed = steps.deployment.files if steps.deployment else {}
     schemas: dict[Path, str] = {}
@@ -435,7 +447,7 @@ def _write_and_report(
     files = {file: content for file, content in (files | installed).items() if file not in edited}
     kept = explain_kept(run, {*files, *steps.schemas}) if opened else {}
     if not dry_run:
-        write_files(files, schemas, steps, run)
+        write_files(files, schemas, steps, run, shared)
     if opened:
         printing.warn_of_source(opened)
     console.show_problems(_once_each(proposal.problems), ())
@@ -451,7 +463,9 @@ def _write_and_report(
         return
     if new_files and not writes_files:
         printing.show_files(proposal.files)
-    heading = "Wrote and committed" if commit and checkout and checkout.paths_of([config]) else "Wrote"
+    heading = (
+        "Wrote and committed" if steps.is_committed and checkout and checkout.paths_of([config]) else "Wrote"
+    )
     folders = [f"{steps.deployment.folder}/"] if steps.deployment else []
     written = [
         *(settings_file.keys() - edited),
@@ -462,6 +476,12 @@ def _write_and_report(
     written += [f"{os.path.relpath(folder / SCHEMA_FOLDER)}/"] if schemas else []
     printing.show_sections([(heading, [first_few(written, _MAX_LISTED_FILES) or "Nothing new."])])
     printing.show_next_steps(proposal, steps)
+
+
+def _would_change_settings(config: Path, wanted: Object, shared: SharedSettings, run: EarlierRun) -> bool:
+    """Earlier releases wrote this machine's paths. They are replaced, unless the user has edited the file."""
+    has_own_paths = run.is_unedited(config) and shared.document != read_written(config)
+    return has_own_paths or wanted != read_settings_document(config)
 
 
 def _describe(steps: NextSteps, opened: OpenedSource | None, folder: Path, kept: Mapping[str, str]) -> Object:

@@ -15,6 +15,7 @@ from gitops_rollout.api.json_values import at, sequence
 from gitops_rollout.cli.commands.adopt import run_adoption
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.install.hand_over import PlannedHandOver, refuse
+from gitops_rollout.cli.install.logins import mark_logins_checked, save_logins, warn_of_unused_variables
 from gitops_rollout.cli.install.steps import CheckFailed, Installer, Step
 from gitops_rollout.cli.options import Config, expand_home
 from gitops_rollout.cli.printing import console
@@ -51,21 +52,29 @@ def install(
     ] = "",
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="The limit for each wait")] = "5m",
     print_config: Annotated[bool, typer.Option("--print-config", hidden=True)] = False,
+    logins: Annotated[bool, typer.Option("--logins", hidden=True)] = False,
 ) -> None:
     """Hand over, install the service and check it.
 
-    Run it in a checkout of the source, after `init --deploy` and `git push`. It shows its steps and asks
-    once. It restarts no model. Run it again after a failure, or to send edited settings to the service.
+    Run it in a checkout of the source, once the commit of `init --deploy` is merged. It shows its steps and
+    asks once. It restarts no model. If the source requires reviews, it opens a pull request and waits for the
+    merge. Run it again after a failure, or to send new credentials or settings to the service.
 
     Examples:
       gitops-rollout install
       gitops-rollout install --yes --timeout 10m
 
-    Exit codes: 0 installed, 1 a step failed, 2 bad settings, 3 refused, declined or a check failed.
+    Exit codes: 0 installed, 1 a step failed, 2 bad settings, 3 refused, declined, not merged yet or a check
+    failed.
     """
     seconds = timeout_seconds(timeout)
     pipelines = select_pipelines(PipelineOptions(config=config))
     opened = open_folder(folder, config or default_settings_file())
+    if logins:  # for create-secrets.sh
+        if lines := save_logins(opened, pipelines[0].settings):
+            console.show_warning(lines)
+        mark_logins_checked(opened)
+        return
     service_config = build_service_config(opened)
     if print_config:  # for create-secrets.sh
         if sys.stdout.isatty():
@@ -80,13 +89,17 @@ def install(
             run_kubectl(site, "get", "--raw=/version")
     hand_overs = [
         PlannedHandOver(
-            run_adoption(where, take=False, former_owner=former_owner, accept=accept), former_owner, accept
+            run_adoption(where, take=False, former_owner=former_owner, accept=accept),
+            former_owner,
+            accept,
+            seconds,
         )
         for where in pipelines
         if where.pipeline.cluster
     ]
     installer = Installer(opened, pipelines, hand_overs, seconds, protect)
     _check_hand_overs(installer)
+    warn_of_unused_variables(opened, pipelines[0].settings)
     steps = list(installer.list_steps())
     _confirm(steps, yes=yes)
     for number, step in enumerate(steps, 1):
@@ -112,16 +125,27 @@ def _check_image(folder: InstallFolder) -> None:
 
 
 def _check_pushed(folder: InstallFolder, where: SelectedPipeline) -> None:
-    """Without the commit of `init`, the workloads would be handed over without their policies."""
+    """Without the commit of `init`, the workloads would be handed over without their policies.
+
+    A sync tool that applies the installation would undo any other difference from the source.
+    """
     source = where.pipeline.source
-    checkout = locate_checkout(resolve_repository_url(source.url), Path.cwd())
-    for path in checkout.paths_of([folder.path / PLAN_FILE]) if checkout else ():
-        with open_pipeline(where.settings, where.pipeline) as runner:
-            refs = runner.source.refs(f"refs/heads/{source.branch}")
-            runner.source.fetch(refs)
-            pushed = runner.source.read(refs[f"refs/heads/{source.branch}"], path) if refs else None
-        if pushed is None or pushed.split() != (folder.path / PLAN_FILE).read_bytes().split():
-            raise Refused(f"the branch {source.branch} lacks the files of `init`. Commit and push them first")
+    if (checkout := locate_checkout(resolve_repository_url(source.url), Path.cwd())) is None:
+        return
+    files = [folder.path / PLAN_FILE]
+    if folder.self_sync:
+        files += [folder.config, *sorted(folder.path.rglob("*.yaml"))]
+    ref = f"refs/heads/{source.branch}"
+    with open_pipeline(where.settings, where.pipeline) as runner:
+        refs = runner.source.refs(ref)
+        runner.source.fetch(refs)
+        for path in checkout.paths_of(files):
+            pushed = runner.source.read(refs[ref], path) if refs else None
+            if pushed is None or pushed.split() != (checkout.root / path).read_bytes().split():
+                raise Refused(
+                    f"the branch {source.branch} lacks your changes to {path}. Commit and push them first, "
+                    "through a pull request if it is protected. If the branch is newer, pull it"
+                )
 
 
 def _check_hand_overs(installer: Installer) -> None:

@@ -11,12 +11,18 @@ from pydantic import TypeAdapter, ValidationError
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.field_types import Address
+from gitops_rollout.api.settings.installed import CACHE, SPARE_SETTINGS
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import Config, LogFormat, OutputFormat
 from gitops_rollout.reconcile.report.pass_log import start_logging
 from gitops_rollout.service.main_loop import Service
-from gitops_rollout.service.pipeline.settings_file import default_settings_file, load_settings
+from gitops_rollout.service.pipeline.settings_file import (
+    check_installed,
+    default_settings_file,
+    load_settings,
+    read_installed,
+)
 from gitops_rollout.service.settings_reload import SettingsFile
 
 MetricsListen = Annotated[
@@ -43,7 +49,10 @@ def run(
     file = SettingsFile(
         config or default_settings_file(), partial(_load_with_default, metrics_listen, config)
     )
-    settings = file.read(file.path)
+    if read_installed():
+        backup = Path(CACHE, "accepted-settings.yaml")
+        file = copy.replace(file, check=check_installed, backup=backup, spare=Path(SPARE_SETTINGS))
+    settings = file.read_at_start()
     start_logging(as_json=log_format is OutputFormat.JSON)
     # APScheduler warns about every tick that it skips because a pass is still running. That is expected.
     logging.getLogger("apscheduler").setLevel(logging.ERROR)

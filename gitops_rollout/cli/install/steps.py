@@ -1,10 +1,9 @@
 """The steps of an installation, in their order.
 
-Each can be repeated, and the first two are left out once the forge and the cluster show them as done. So a
+Each can be repeated, and the first three are left out once the forge and the cluster show them as done. So a
 run continues where an earlier one has stopped, without a record of its own.
 """
 
-import copy
 import hashlib
 import json
 import os
@@ -16,26 +15,38 @@ from datetime import UTC, datetime
 from functools import cached_property, partial
 
 from gitops_rollout.api.errors import Refused, RolloutError
+from gitops_rollout.api.json_values import Object, at, mapping, name_of, sequence, text
 from gitops_rollout.api.policy.policy import GateMode
-from gitops_rollout.api.settings.credentials import GitHubApp, Secret
+from gitops_rollout.api.settings.credentials import GitHubApp
+from gitops_rollout.api.settings.installed import NAMESPACE
+from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.install.hand_over import PlannedHandOver
+from gitops_rollout.cli.install.logins import list_logins, list_other_logins, mark_logins_checked, save_logins
 from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
 from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.service.pipeline.connections import connect_forge
 from gitops_rollout.setup.deploy.installation import SECRETS_SCRIPT
 from gitops_rollout.setup.deploy.plan import SitePlan
 from gitops_rollout.setup.deploy.remote_access import KUBECONFIG_SCRIPT
-from gitops_rollout.setup.deploy.secrets_script import kubectl_for
-from gitops_rollout.setup.deploy.service import NAMESPACE
-from gitops_rollout.setup.install.folder import InstallFolder, describe_site, run_kubectl, try_kubectl
+from gitops_rollout.setup.deploy.secrets_script import SKIP_LOGINS, kubectl_for
+from gitops_rollout.setup.install.admin import ADMIN_TOKEN, as_administrator
+from gitops_rollout.setup.install.folder import (
+    FIELD_MANAGER,
+    InstallFolder,
+    describe_site,
+    read_objects,
+    run_kubectl,
+    try_kubectl,
+)
+from gitops_rollout.setup.sync_secrets import Access
 from gitops_rollout.workloads.registry import workload_ref
 
 _SERVICE = (f"--namespace={NAMESPACE}", "deployment/gitops-rollout")
-_ADMIN_TOKEN = "ADMIN_TOKEN"  # noqa: S105
 _SERVICE_ACCOUNT = "gitops-rollout"
 """The account that the manual has users create for the service."""
 _POLL_SECONDS = 5
@@ -57,10 +68,10 @@ class Step:
 def find_personal_account(selected: SelectedPipeline) -> str:
     """Return the login of the service's token if it is the installing administrator's own; else ""."""
     forge = selected.pipeline.forge
-    if forge is None or isinstance(forge.token, GitHubApp) or not os.environ.get(_ADMIN_TOKEN):
+    if forge is None or isinstance(forge.token, GitHubApp) or not os.environ.get(ADMIN_TOKEN):
         return ""
     logins = set()
-    for settings in (forge, copy.replace(forge, token=Secret(env=_ADMIN_TOKEN))):
+    for settings in (forge, as_administrator(forge)):
         try:
             with closing(
                 connect_forge(settings, selected.pipeline.output.branch, selected.settings.timeout)
@@ -85,6 +96,9 @@ class Installer:
         home = describe_site(plan.home)
         if self.protects and (branches := self._list_unprotected(is_installed=self._is_installed)):
             yield Step(f"Protect the branch {first_few(branches)}", self._protect)
+        if due := [login for login in list_logins(self.folder, self._settings) if login.is_due]:
+            title = f"Give {due[0].tool.display_name} a read-only login"
+            yield Step(title, partial(save_logins, self.folder, self._settings))
         for hand_over in self.due_hand_overs:
             yield Step(hand_over.describe(), hand_over.run)
         for site in plan.remotes:
@@ -96,17 +110,24 @@ class Installer:
         yield Step("Wait for the service", self._await_service)
         if self.hand_overs:
             yield Step("Wait until the output is applied", self._await_output)
+        if self.folder.self_sync:
+            yield Step(f"Wait until {self.folder.path} follows the source", self._await_self_sync)
         yield Step("Run doctor in the service's pod", self._run_doctor)
 
     def list_unfinished(self) -> Iterator[str]:
         """Yield the work that the user's options have left undone, once all steps have run."""
         for hand_over in self.hand_overs:
             yield from hand_over.list_unfinished()
+        yield from list_other_logins(self.folder, self._settings, Access.SERVICE)
         if not self.protects and (branches := self._list_unprotected(is_installed=True)):
             yield (
                 f"The branch {first_few(branches)} is not protected, so any writer can bypass a gate. If "
                 "your forge can protect it, export ADMIN_TOKEN and leave out --no-protect."
             )
+
+    @property
+    def _settings(self) -> Settings:
+        return self.pipelines[0].settings
 
     @cached_property
     def due_hand_overs(self) -> list[PlannedHandOver]:
@@ -161,8 +182,9 @@ class Installer:
     def _save_secrets(self) -> str:
         if self.folder.plan.remotes:
             self.folder.run_script(KUBECONFIG_SCRIPT)
-        self.folder.run_script(SECRETS_SCRIPT)
-        return ""
+        self.folder.run_script(SECRETS_SCRIPT, {SKIP_LOGINS: "1"})
+        mark_logins_checked(self.folder)
+        return "\n".join(list_other_logins(self.folder, self._settings, Access.PUSH))
 
     def _apply_syncs(self, site: SitePlan) -> str:
         for name in site.sync_files:
@@ -173,11 +195,16 @@ class Installer:
         """Replace the pod if its settings or Secret have changed: their mounts lag by a minute."""
         home = self.folder.plan.home
         self._apply(home)
-        mounted = ("secret/gitops-rollout-git", "configmap/gitops-rollout", "--ignore-not-found")
-        versions = run_kubectl(home, "get", _SERVICE[0], *mounted, "--output=jsonpath={..resourceVersion}")
-        annotations = {"gitops-rollout.io/settings": hashlib.sha256(versions.encode()).hexdigest()[:12]}
+        mounted = read_objects(home, _SERVICE[0], "secret/gitops-rollout-git", f"configmap/{NAMESPACE}")
+        # Salted, because more people may read the Deployment than the Secret.
+        content = json.dumps(
+            [(at(each, "metadata", "uid"), each.get("data")) for each in mounted], sort_keys=True
+        )
+        annotations = {"gitops-rollout.io/settings": hashlib.sha256(content.encode()).hexdigest()[:12]}
         patch = {"spec": {"template": {"metadata": {"annotations": annotations}}}}
-        run_kubectl(home, "patch", *_SERVICE, "--patch", json.dumps(patch))
+        run_kubectl(
+            home, "patch", *_SERVICE, f"--field-manager={FIELD_MANAGER}", "--patch", json.dumps(patch)
+        )
         return ""
 
     def _await_service(self) -> str:
@@ -197,6 +224,16 @@ class Installer:
                 raise Refused("\n".join(["the output is not applied yet:", *waiting]))
             self._request_syncs()
             time.sleep(_POLL_SECONDS)
+        return ""
+
+    def _await_self_sync(self) -> str:
+        home, file = self.folder.plan.home, str(self.folder.self_sync)
+        deadline = time.monotonic() + self.timeout
+        while waiting := [*filter(None, map(_describe_unsynced, read_objects(home, "--filename", file)))]:
+            if time.monotonic() > deadline:
+                remedy = f"Give them a project or account that may apply it, in {file}, and merge that"
+                raise Refused("\n".join(["a merge would not reach the service yet:", *waiting, remedy]))
+            time.sleep(1)
         return ""
 
     def _request_syncs(self) -> None:
@@ -231,3 +268,17 @@ def _list_unsynced(hand_over: PlannedHandOver) -> Iterator[str]:
         if status is None or not (status.answer is Answer.YES or status.reason == "NotTakenUp"):
             cause = status.message if status else "the service has not published it; see its log"
             yield f"{report.pipeline}: {workload_ref(workload.key)}: {cause}"
+
+
+def _describe_unsynced(live: Object) -> str:
+    """Return "" once an object of Flux or Argo CD has done its work."""
+    conditions = [*map(mapping, sequence(at(live, "status", "conditions")))]
+    is_ready = any((each.get("type"), each.get("status")) == ("Ready", "True") for each in conditions)
+    if is_ready or at(live, "status", "sync", "status") == "Synced":
+        return ""
+    messages = (
+        *(each.get("message") for each in conditions),
+        at(live, "status", "operationState", "message"),
+    )
+    cause = sanitize_cluster_text(text(next(filter(None, messages), "it has not synced")))
+    return f"{live['kind']} {name_of(live)}: {cause}"

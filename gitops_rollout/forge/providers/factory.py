@@ -31,13 +31,18 @@ def open_forge(settings: ForgeSettings, branch: str, timeout_seconds: float, *, 
 
     The timeout applies to each request. With `forks`, pull requests from forks are included.
     """
-    forge_class, auth_headers, page_size_parameter = _PROVIDERS[settings.kind]
+    forge_class, *_ = _PROVIDERS[settings.kind]
+    return forge_class(open_api(settings, timeout_seconds), settings.repository, branch, forks=forks)
+
+
+def open_api(settings: ForgeSettings, timeout_seconds: float) -> ForgeApi:
+    _, auth_headers, page_size_parameter = _PROVIDERS[settings.kind]
     url = github.api_url(settings.url) if settings.kind is ForgeKind.GITHUB else settings.url
     credential = token_from_settings(
         settings.token, HostedRepository(settings.url, settings.repository, settings.ca_file)
     )
     account = _shared_account(url, settings.token)
-    api = ForgeApi(
+    return ForgeApi(
         url,
         credential,
         auth_headers,
@@ -46,7 +51,6 @@ def open_forge(settings: ForgeSettings, branch: str, timeout_seconds: float, *, 
         account=account,
         page_size_parameter=page_size_parameter,
     )
-    return forge_class(api, settings.repository, branch, forks=forks)
 
 
 @cache

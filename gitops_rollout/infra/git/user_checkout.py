@@ -1,10 +1,13 @@
 """Run git in the user's own checkout, with the user's identity, hooks, signing and ignore rules."""
 
+import hashlib
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
 from gitops_rollout.api.errors import Refused
+from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.infra.git.push_errors import server_messages
 
 
 def commit_new_files(root: Path, files: Sequence[str], message: str) -> None:
@@ -18,12 +21,35 @@ def commit_new_files(root: Path, files: Sequence[str], message: str) -> None:
         raise
 
 
-def push_head(root: Path) -> bool:
-    """Return whether the push succeeded. Git's error is dropped, because it may quote a URL's password."""
+def push_head(root: Path, branch: str) -> str:
+    """Push HEAD to a branch of the origin. Return Git's reason for a refusal; empty on success."""
+    try:
+        _git(root, "push", "--quiet", "origin", f"HEAD:refs/heads/{branch}")
+    except Refused as error:
+        return " ".join(mask_text(server_messages(str(error).partition(": ")[2]) or str(error)).split())
+    return ""
+
+
+def save_config(root: Path, name: str, value: str) -> None:
+    """Set a variable for this checkout only. Raises Refused."""
+    _git(root, "config", "--local", "--", name, value)
+
+
+def drop_last_commit(root: Path) -> None:
+    """Uncommitted changes stay. Raises Refused."""
+    _git(root, "reset", "--quiet", "--keep", "HEAD~1")
+
+
+def fast_forward(root: Path, branch: str) -> None:
+    """Bring the checkout up to a branch of the origin, if that loses nothing."""
     with suppress(Refused):
-        _git(root, "push", "--quiet", "origin", "HEAD")
-        return True
-    return False
+        _git(root, "fetch", "--quiet", "origin", branch)
+        _git(root, "merge", "--quiet", "--ff-only", "FETCH_HEAD")
+
+
+def digest_last_commit(root: Path) -> str:
+    """Return a short digest of the files that HEAD changes, before and after. Raises Refused."""
+    return hashlib.sha256(_git(root, "diff-tree", "-r", "--no-commit-id", "HEAD").encode()).hexdigest()[:10]
 
 
 def list_uncommitted(root: Path, folders: Sequence[str]) -> list[str]:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Protocol
 
 from gitops_rollout.api.errors import BadSettings, CredentialsRefused
+from gitops_rollout.api.settings.secret_files import SECRET_FOLDER, find_key, name_variable
 from gitops_rollout.api.text.decoding import decode
 
 _ASKPASS = r"""#!/bin/sh
@@ -82,7 +83,9 @@ class SecretReader:
         except UnicodeDecodeError:
             raise UnusableSecret(self, "cannot be read as UTF-8 or UTF-16") from None
         except OSError, KeyError:
-            raise UnusableSecret(self, "cannot be read") from None
+            key = "" if os.path.isdir(SECRET_FOLDER) else find_key(str(self))
+            hint = f". Outside the service's pod, use --token-file, or set {name_variable(key)} to your copy"
+            raise UnusableSecret(self, f"cannot be read{hint if key else ''}") from None
 
 
 def install_askpass(path: Path) -> None:

@@ -67,6 +67,7 @@ from gitops_rollout.service.pipeline.old_owners import OldOwnerCheck, OwnerFindi
 from gitops_rollout.service.pipeline.other_pipelines import OtherClones, RecordReader
 from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS
 from gitops_rollout.service.pipeline.outage_watch import OutageWatcher
+from gitops_rollout.service.pipeline.settings_drift import warn_of_settings_drift
 from gitops_rollout.service.pipeline.unowned_roots import UnownedRoots
 from gitops_rollout.service.pipeline.wiring import Commands, is_urgent
 from gitops_rollout.source.restriction import restriction_of
@@ -539,7 +540,15 @@ class PipelineRunner(OutageWatcher):
     def diagnose(self, report: Report, now: datetime) -> Report:
         """Add the failures that `probe` finds, and those that the last pass stored in this cache."""
         report = _with_warnings(report, (self.check_old_owners(report, now) or OwnerFindings()).warnings)
+        report = _with_warnings(report, self._list_settings_drift(report.source_commit))
         return with_recorded_failures(self.probe(report), self._failure_record.read(now))
+
+    def _list_settings_drift(self, commit: str | None) -> list[Problem]:
+        observer = self.cluster_observer
+        with suppress(RolloutError):  # the report names an unreachable cluster already
+            if commit and observer and not observer.is_unreachable:
+                return list(warn_of_settings_drift(observer.cluster, self.source, commit))
+        return []
 
     # Shared by the steps and the views
 

@@ -4,13 +4,18 @@ import os
 from os.path import expanduser
 from pathlib import Path
 
+from pydantic import TypeAdapter
+
 from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, mapping
+from gitops_rollout.api.settings.installed import INSTALLED_VARIABLE, Installed, digest_layout
 from gitops_rollout.api.settings.lint import with_origins
 from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.secret_files import list_files
 from gitops_rollout.api.settings.settings import Pipeline, ReadingLimits, Settings
+from gitops_rollout.service.pipeline.local_files import with_local_files
 
 DEFAULT_SETTINGS_FILE = Path("gitops-rollout.yaml")
 _VERSION_KEYS = frozenset({"kthena", "dynamoVersion"})
@@ -24,7 +29,8 @@ def default_settings_file() -> Path:
 def load_settings(config: Path | None) -> Settings:
     """Read the settings file. Raises BadSettings, which names the file and each invalid field."""
     path = Path(expanduser(config or default_settings_file()))
-    document = read_settings_document(path)
+    installed = read_installed()
+    document = installed.adapt(mapping(read_written(path))) if installed else read_settings_document(path)
     try:
         return with_origins(read_settings(document, expanduser), document, str(path))
     except BadSettings as error:
@@ -40,7 +46,37 @@ def load_limits(config: Path | None = None) -> ReadingLimits:
 
 
 def read_settings_document(path: Path) -> Json:
-    """Parse the settings file without validating it. Raises BadSettings."""
+    """Parse the settings file without validating it, and name this machine's files. Raises BadSettings."""
+    return with_local_files(read_written(path), path)
+
+
+def read_installed() -> Installed | None:
+    """Return None outside the pod of an installation. Raises BadSettings."""
+    if not (written := os.environ.get(INSTALLED_VARIABLE)):
+        return None
+    try:
+        return TypeAdapter(Installed).validate_json(written)
+    except ValueError:
+        raise BadSettings(f"{INSTALLED_VARIABLE} is damaged. Write the installation's folder again") from None
+
+
+def check_installed(path: Path) -> None:
+    """Raise BadSettings if valid settings need more than the pod's installation has."""
+    if (installed := read_installed()) is None:
+        return
+    written = mapping(read_written(path))
+    if digest_layout(written) != installed.layout:
+        raise BadSettings(
+            "the installation was written for other pipelines, outputs or clusters. Write its folder again "
+            "with `gitops-rollout init --deploy`, merge that, and run `gitops-rollout install`"
+        )
+    for setting, file in list_files(installed.adapt(written)):
+        if not os.path.isfile(file):
+            raise BadSettings(f"{setting}: the service's Secret lacks {file}. Run `gitops-rollout install`")
+
+
+def read_written(path: Path) -> Json:
+    """Parse the settings file as it is written. Raises BadSettings."""
     limits = Limits()
     try:
         with path.open("rb") as file:

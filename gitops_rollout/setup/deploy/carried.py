@@ -23,7 +23,7 @@ from gitops_rollout.output.render.flux import PART_LABEL
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.kustomize.post_build import POST_BUILD
 from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS
-from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
+from gitops_rollout.source.lint.manifests.sync_objects import is_self_sync, syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.passthrough.post_build import PARTS, merge_post_builds
 from gitops_rollout.source.passthrough.sync_review import Destination, list_carried
@@ -61,7 +61,7 @@ def find_predecessors(
     above = []
     successors = []
     elsewhere = []
-    for syncer in tools.syncers.values():
+    for syncer in (each for each in tools.syncers.values() if not is_self_sync(each.live)):
         folders = list(list_synced_folders(syncer.live, cluster.objects, pipeline.source.url))
         has_workload = any(
             cluster.is_workload(name.group, name.kind, name.namespace, name.name)

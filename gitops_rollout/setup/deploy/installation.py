@@ -4,15 +4,17 @@ import posixpath
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
-from ipaddress import ip_address
 from urllib.parse import urlsplit
 
 from gitops_rollout import __version__
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.json_values import Object, at, mapping, namespace_of, sequence, text, with_at
+from gitops_rollout.api.json_values import Object, at, mapping, namespace_of, sequence, text
+from gitops_rollout.api.settings.installed import Installed, digest_layout
 from gitops_rollout.api.settings.integrations import ForgeKind
+from gitops_rollout.api.settings.locations import is_loopback
 from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.secret_files import KUBECONFIG
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.forge.code_owners import describe_unasked_owners
@@ -20,7 +22,7 @@ from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.setup.deploy import service, shipped
 from gitops_rollout.setup.deploy.destination import choose_destination
 from gitops_rollout.setup.deploy.monitors import advise_on_labels, find_monitors
-from gitops_rollout.setup.deploy.plan import PLAN_FILE, InstallPlan, SitePlan, digest_layout
+from gitops_rollout.setup.deploy.plan import PLAN_FILE, InstallPlan, SitePlan, SyncLogin
 from gitops_rollout.setup.deploy.pod_settings import PodSettings, build_pod_settings, list_urls
 from gitops_rollout.setup.deploy.remote_access import (
     KUBECONFIG_SCRIPT,
@@ -29,7 +31,13 @@ from gitops_rollout.setup.deploy.remote_access import (
     build_probe_rights,
     render_kubeconfig_script,
 )
-from gitops_rollout.setup.deploy.secrets_script import kubectl_for, render_secrets_script
+from gitops_rollout.setup.deploy.secrets_script import (
+    kubectl_for,
+    recall_file,
+    render_secrets_script,
+    with_kubeconfig,
+)
+from gitops_rollout.setup.deploy.self_sync import SELF_SYNC_FILE, PlaceInSource, SelfSync
 from gitops_rollout.setup.deploy.source_objects import (
     find_opted_in,
     keep_workloads_needing_labels,
@@ -37,9 +45,15 @@ from gitops_rollout.setup.deploy.source_objects import (
     read_sources,
     with_source_objects,
 )
-from gitops_rollout.setup.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
+from gitops_rollout.setup.deploy.sync import (
+    SyncSetup,
+    SyncTool,
+    build_request_rights,
+    build_sync_setup,
+    find_source_access,
+)
 from gitops_rollout.setup.live_metrics import is_service_address
-from gitops_rollout.setup.proposal.home import HomeChoice, list_places, place_of
+from gitops_rollout.setup.proposal.home import HomeChoice, find_kubeconfig, list_places, place_of
 from gitops_rollout.setup.proposal.settings import Notes
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import Source
@@ -100,6 +114,8 @@ class _Site:
     """The sync objects that belong in it, by file name."""
     namespaces: set[str] = field(default_factory=set)
     """Those in which its account gets a role for the workloads."""
+    source_logins: list[SyncLogin] = field(default_factory=list)
+    """Empty unless its sync tool applies the installation."""
 
 
 def home_cluster(settings: Object) -> Object:
@@ -118,24 +134,22 @@ def build_installation(  # noqa: PLR0913
     home: Object | None = None,
     read_place: Callable[[Object], ClusterFacts] = lambda _: ClusterFacts(),
     settings_file: str = "",
+    place: PlaceInSource | None = None,
+    has_token: bool = False,
 ) -> Installation:
     """Return the installation for `home`, whose objects are `cluster`. Raises BadSettings.
 
     `settings_file` is the path of the settings from the folder. Without it, the folder has its own copy.
+    `place` is None unless both are in the source. `has_token` means one for the sync tool.
     """
     notes, pipelines = Notes(), read_settings(settings).pipelines
     home = home_cluster(settings) if home is None else home
     sites = _list_sites(settings, home, cluster, read_place)
     own, *others = sites
-    reachable = _with_reachable_prometheus(settings, own)
-    pod = build_pod_settings(reachable, home)
-    pod.is_derived = bool(settings_file) and reachable == settings
-    if settings_file and not pod.is_derived:
-        notes.assumed.append(
-            f"The service needs another address of Prometheus, so it has its own {service.SETTINGS_FILE}."
-        )
+    installed = Installed(text(home.get("context")), digest_layout(settings), _find_prometheus(own))
+    pod = build_pod_settings(settings, installed, is_copy=not settings_file)
     notes.to_do += pod.to_do
-    notes.to_do += _check_addresses(pod.document, "the settings" if pod.is_derived else service.SETTINGS_FILE)
+    notes.to_do += _check_addresses(pod.document, "the settings" if settings_file else service.SETTINGS_FILE)
     notes.to_do += [
         f"The service already runs in context {site.place['context']}. Delete its Deployment there first."
         for site in others
@@ -143,29 +157,66 @@ def build_installation(  # noqa: PLR0913
     ]
     if image is None:
         notes.to_do.append(f"Set your image in service/{shipped.KUSTOMIZATION}, or use --image.")
-    files = _plan_sync(pipelines, sites, tool, notes, source=source)
+    files = _plan_sync(pipelines, sites, tool, notes, source=source, has_token=has_token)
+    if place and settings_file:
+        files |= _plan_self_sync(own, place, notes, has_token=has_token)
     image = image or f"{service.PLACEHOLDER_IMAGE}:{__version__}"
     for site in sites:
         probed = {port for pipeline in site.pipelines for port in (probed_ports or {}).get(pipeline.name, ())}
         files |= _render_site(site, pod, image, probed, source=source, notes=notes)
-    scripts = _protection_scripts(pipelines, source, notes)
+    # The folder is committed, so it names no file of this machine either.
+    shared = place.settings if place and place.has_shared_paths and settings_file else ""
+    recalled = {path: recall_file(shared, key) for key, path in pod.files.items() if shared}
+    scripts = _protection_scripts(pipelines, source, notes, recalled)
     files |= scripts
-    kubectl = kubectl_for(home)
-    elsewhere = [(kubectl_for(site.place), setup) for site in others for setup in site.setups.values()]
-    files[SECRETS_SCRIPT] = render_secrets_script(
-        pod.files, list(own.setups.values()), kubectl, elsewhere, settings_file if pod.is_derived else ""
-    )
-    if others:
-        files[KUBECONFIG_SCRIPT] = render_kubeconfig_script([site.place for site in others], kubectl)
-    own_plan, *remote_plans = (
-        SitePlan({**site.place}, site.folder, tuple(site.setups), tuple(sorted(site.namespaces)))
+    kubeconfig = find_kubeconfig(settings) if shared else ""
+    own_plan, *remote_plans = plans = [
+        SitePlan(
+            {name: value for name, value in site.place.items() if (name, value) != (KUBECONFIG, kubeconfig)},
+            site.folder,
+            tuple(site.setups),
+            tuple(sorted(site.namespaces)),
+            tuple(dict.fromkeys((*(setup.login for setup in site.setups.values()), *site.source_logins))),
+        )
         for site in sites
-    )
+    ]
+    for name, script in _render_cluster_scripts(plans, pod, settings_file):
+        files[name] = with_kubeconfig(script, shared) if kubeconfig else script
     files[PLAN_FILE] = InstallPlan(
-        digest_layout(settings), own_plan, tuple(remote_plans), tuple(scripts)
+        installed.layout, own_plan, tuple(remote_plans), tuple(scripts), place.settings if place else ""
     ).render()
     remotes = tuple(Remote(kubectl_for(site.place), site.folder, tuple(site.setups)) for site in others)
-    return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes, remotes)
+    files = dict(sorted(files.items()))
+    return Installation(files, kubectl_for(home), tuple(scripts), notes, remotes)
+
+
+def _render_cluster_scripts(
+    plans: Sequence[SitePlan], pod: PodSettings, settings_file: str
+) -> Iterator[tuple[str, str]]:
+    home, *remotes = ({**plan.place} for plan in plans)
+    has_logins = any(plan.logins for plan in plans)
+    yield (
+        SECRETS_SCRIPT,
+        render_secrets_script(pod.files, kubectl_for(home), settings_file, has_logins=has_logins),
+    )
+    if remotes:
+        yield KUBECONFIG_SCRIPT, render_kubeconfig_script(remotes, kubectl_for(home))
+
+
+def _plan_self_sync(own: _Site, place: PlaceInSource, notes: Notes, *, has_token: bool) -> dict[str, str]:
+    """Return the files with which a sync tool in the service's own cluster applies the installation."""
+    if (setup := next(iter(own.setups.values()), None)) is None:
+        return {}
+    pipeline = next(pipeline for pipeline in own.synced if pipeline.name == setup.login.pipeline)
+    if pipeline.source.signatures:
+        notes.assumed.append(
+            f"{setup.tool.display_name} would not check `source.signatures`, so only `install` changes the "
+            "service and its settings."
+        )
+        return {}
+    access, login = find_source_access(setup, pipeline, own.facts, has_token=has_token)
+    own.source_logins.append(login)
+    return SelfSync(setup, access, pipeline.source.branch, place, own.facts).render()
 
 
 def _list_sites(
@@ -176,7 +227,7 @@ def _list_sites(
     sites = [_Site(home, "", cluster, [], [])]
     for place in (place for place in list_places(written) if place != home):
         folder = f"clusters/{dns_label(text(place.get('context')))}"
-        if any(site.folder == folder for site in sites):
+        if place.get("context") == home.get("context") or any(site.folder == folder for site in sites):
             raise BadSettings(
                 f"--deploy: two clusters have a context like {place.get('context')}; rename one"
             )
@@ -253,6 +304,7 @@ def _render_site(  # noqa: PLR0913
     )
     own = {name: shipped.emit_all(objects) for name, objects in rights.items() if objects}
     resources += [*own, *(() if folder else site.setups)]
+    resources += [SELF_SYNC_FILE] if site.source_logins else []
     own[shipped.KUSTOMIZATION] = emit(shipped.kustomization(resources=resources), sort=False)
     return files | {posixpath.join(folder, name): content for name, content in own.items()}
 
@@ -290,13 +342,14 @@ def _find_delegated_rules(sources: Sequence[Source], notes: Notes) -> list[Objec
     return rules
 
 
-def _plan_sync(
+def _plan_sync(  # noqa: PLR0913
     pipelines: Sequence[Pipeline],
     sites: Sequence[_Site],
     tool: SyncTool | None,
     notes: Notes,
     *,
     source: SourceFiles | None,
+    has_token: bool,
 ) -> dict[str, str]:
     """Return the file with each pipeline's sync objects, and add those to the site where the tool runs."""
     synced = [pipeline for pipeline in pipelines if not pipeline.apply]
@@ -316,7 +369,13 @@ def _plan_sync(
         if destination is None:
             continue
         setup = build_sync_setup(
-            tool, pipeline, facts, is_alone=is_alone, source=read, destination=destination
+            tool,
+            pipeline,
+            facts,
+            is_alone=is_alone,
+            source=read,
+            destination=destination,
+            has_token=has_token,
         )
         name = "sync.yaml" if is_alone else f"sync-{pipeline.name}.yaml"
         files[name] = shipped.emit_all(setup.objects)
@@ -337,7 +396,7 @@ def _plan_sync(
 
 
 def _protection_scripts(
-    pipelines: Sequence[Pipeline], source: SourceFiles | None, notes: Notes
+    pipelines: Sequence[Pipeline], source: SourceFiles | None, notes: Notes, recalled: Mapping[str, str]
 ) -> dict[str, str]:
     """Return one script for each output branch on a forge."""
     names: dict[str, str] = {}
@@ -351,22 +410,20 @@ def _protection_scripts(
             unasked = describe_unasked_owners(source.base, source.commit, pipeline.forge) if source else ""
             if unasked and unasked not in notes.to_do:
                 notes.to_do.append(unasked)
-            script = protection_script(pipeline.forge, pipeline.output.branch, None)
+            find_ca = recalled.get(pipeline.forge.ca_file or "", "")
+            script = protection_script(pipeline.forge, pipeline.output.branch, None, find_ca=find_ca)
             names.setdefault(script, f"protect-branch-{pipeline.name}.sh" if names else "protect-branch.sh")
     return {name: script for script, name in names.items()}
 
 
-def _with_reachable_prometheus(settings: Object, own: _Site) -> Object:
-    """Replace the address of a port-forward with that of the cluster's only Prometheus.
+def _find_prometheus(own: _Site) -> dict[str, str]:
+    """Map the address of each port forward to that of the cluster's only Prometheus.
 
     That one has no series of other clusters, and does not store its own external labels.
     """
     urls = own.facts.prometheus_urls
-    for index, pipeline in enumerate(read_settings(settings).pipelines):
-        metrics = pipeline.metrics if pipeline in own.pipelines else None
-        if metrics and _is_local(metrics.url) and not metrics.match_labels and len(urls) == 1:
-            settings = with_at(settings, ("pipelines", index, "metrics", "url"), urls[0])
-    return settings
+    named = (pipeline.metrics for pipeline in own.pipelines if pipeline.metrics and len(urls) == 1)
+    return {metrics.url: urls[0] for metrics in named if _is_local(metrics.url) and not metrics.match_labels}
 
 
 def _check_addresses(pod_settings: Object, file: str) -> Iterator[str]:
@@ -384,11 +441,7 @@ def _check_addresses(pod_settings: Object, file: str) -> Iterator[str]:
 
 def _is_local(url: str) -> bool:
     """Return whether a URL or path means something only on the user's machine."""
-    host = urlsplit(url).hostname or ""
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost" or url.startswith(("/", ".", "~", "file:"))
+    return is_loopback(urlsplit(url).hostname or "") or url.startswith(("/", ".", "~", "file:"))
 
 
 def _list_resources(sources: Iterable[Source]) -> Set[str]:

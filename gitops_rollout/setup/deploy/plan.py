@@ -1,16 +1,26 @@
 """The file that `init --deploy` writes for `install`: each cluster, and the manifests to apply there."""
 
-import hashlib
-import json
 from dataclasses import dataclass, field
 
 from pydantic import JsonValue, TypeAdapter
 
-from gitops_rollout.api.json_values import Object, at, sequence
-from gitops_rollout.setup.proposal.home import PLACE_FIELDS, place_of
-
 PLAN_FILE = ".plan"
 """It has no extension, so that no sync tool takes it for a manifest."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncLogin:
+    """The access of Flux or Argo CD to one repository."""
+
+    tool: str
+    namespace: str
+    url: str
+    """As the sync objects spell it."""
+    secret: str
+    """Empty if Flux reads it without one."""
+    pipeline: str
+    is_source: bool = False
+    """Whether the repository is that pipeline's source, and not its output."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +34,7 @@ class SitePlan:
     sync_files: tuple[str, ...] = ()
     namespaces: tuple[str, ...] = ()
     """Those that hold one of its roles, and may not exist yet."""
+    logins: tuple[SyncLogin, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +44,8 @@ class InstallPlan:
     home: SitePlan = field(default_factory=lambda: SitePlan({}, ""))
     remotes: tuple[SitePlan, ...] = ()
     protection_scripts: tuple[str, ...] = ()
+    settings_origin: str = ""
+    """The path of the settings in the source; empty if they are elsewhere."""
 
     def render(self) -> str:
         return TypeAdapter(InstallPlan).dump_json(self, indent=2).decode() + "\n"
@@ -41,16 +54,3 @@ class InstallPlan:
 def parse_plan(raw: bytes) -> InstallPlan:
     """Raises ValueError."""
     return TypeAdapter(InstallPlan).validate_json(raw)
-
-
-def digest_layout(settings: Object) -> str:
-    """Return a digest of the settings on which the accounts and the sync objects depend."""
-    layout = [
-        [
-            *(at(pipeline, name) for name in ("name", "apply")),
-            *(at(pipeline, "output", name) for name in ("url", "branch", "root")),
-            *(place_of(at(pipeline, name)) for name in PLACE_FIELDS),
-        ]
-        for pipeline in sequence(settings.get("pipelines"))
-    ]
-    return hashlib.sha256(json.dumps(layout, sort_keys=True).encode()).hexdigest()[:12]

@@ -5,9 +5,10 @@ import shlex
 from collections.abc import Collection, Sequence
 
 from gitops_rollout.api.json_values import Object, text
+from gitops_rollout.api.settings.installed import NAMESPACE
 from gitops_rollout.setup.deploy import shipped
 from gitops_rollout.setup.deploy.secrets_script import kubectl_for
-from gitops_rollout.setup.deploy.service import NAMESPACE, NAMESPACE_FILE
+from gitops_rollout.setup.deploy.service import NAMESPACE_FILE
 
 KUBECONFIG_SCRIPT = "create-kubeconfig.sh"
 _TOKEN = "gitops-rollout-token"  # noqa: S105  # the name of a Secret

@@ -1,13 +1,13 @@
 """Write the script that creates an installation's Secrets from files, so that none is committed."""
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
-from urllib.parse import urlsplit
+from collections.abc import Mapping
 
 from gitops_rollout.api.json_values import Object, text
-from gitops_rollout.api.settings.credentials import Secret
-from gitops_rollout.setup.deploy.service import NAMESPACE, NAMESPACE_FILE
-from gitops_rollout.setup.deploy.sync import SyncSetup, SyncTool
+from gitops_rollout.api.settings.installed import NAMESPACE
+from gitops_rollout.api.settings.secret_files import KUBECONFIG, name_variable
+from gitops_rollout.service.pipeline.local_files import name_record
+from gitops_rollout.setup.deploy.service import NAMESPACE_FILE
 
 _HEADER = """#!/bin/sh
 # Create the Secrets from these files. Run it again to rotate a token; the service needs no restart.
@@ -25,15 +25,28 @@ CHECK_ONLY = "CHECK_ONLY"
 _CHECK_FILE = """[ -r "${variable}" ] ||
   {{ echo "cannot read ${variable}: set {variable} to the path of that file" >&2; exit 1; }}
 """
+_INSTALL = '"${GITOPS_ROLLOUT:-gitops-rollout}" install "$(dirname "$0")"'
 _FROM_SETTINGS = """# The service gets your settings, and the files that they name.
 [ -n "${{SETTINGS_FILE:-}}" ] || SETTINGS_FILE="$(dirname "$0")"/{file}
-"${{GITOPS_ROLLOUT:-gitops-rollout}}" install "$(dirname "$0")" --config "$SETTINGS_FILE" --print-config |
+{install} --config "$SETTINGS_FILE" --print-config |
   save"""
+_LOGINS = f"""# Flux or Argo CD gets a read-only login, which READ_TOKEN_FILE or READ_KEY_FILE may name.
+[ -n "${{SKIP_LOGINS:-}}" ] ||
+  {_INSTALL} ${{SETTINGS_FILE:+--config "$SETTINGS_FILE"}} --logins"""
+SKIP_LOGINS = "SKIP_LOGINS"
+"""With this variable, the script saves only the service's own Secret."""
 
 
-def name_variable(key: str) -> str:
-    """Return the variable that names another file for a key of the service's Secret."""
-    return f"{key.upper().replace('-', '_')}_FILE"
+def recall_file(settings_path: str, key: str) -> str:
+    """Return a shell word for this machine's file, which `init` has recorded; it is empty without one."""
+    name = shlex.quote(name_record(settings_path, key))
+    return f'"$(git -C "$(dirname "$0")" config --local {name} || true)"'
+
+
+def with_kubeconfig(script: str, settings_path: str) -> str:
+    """Make a script's kubectl use the kubeconfig that `init` was given on this machine."""
+    lines = f'OWN={recall_file(settings_path, KUBECONFIG)}\n[ -z "$OWN" ] || export KUBECONFIG="$OWN"\n'
+    return script.replace("set -eu\n", f"set -eu\n{lines}", 1)
 
 
 def kubectl_for(place: Object) -> str:
@@ -43,32 +56,22 @@ def kubectl_for(place: Object) -> str:
 
 
 def render_secrets_script(
-    files: Mapping[str, str],
-    setups: Sequence[SyncSetup],
-    kubectl: str,
-    elsewhere: Sequence[tuple[str, SyncSetup]] = (),
-    settings_file: str = "",
+    files: Mapping[str, str], kubectl: str, settings_file: str = "", *, has_logins: bool
 ) -> str:
     """Return the script. `files` has the path of each key of the service's Secret.
 
-    `elsewhere` are the setups in other clusters, each with its kubectl command. `settings_file` is a
-    path from the script's folder. With it, each run derives the service's settings and Secret from that
-    file.
+    `settings_file` is a path from the script's folder. With it, each run derives the service's settings and
+    Secret from that file.
     """
     variables = {} if settings_file else {name_variable(key): path for key, path in files.items()}
     from_files = "".join(f' \\\n  --from-file={key}="${name_variable(key)}"' for key in files)
     commands = [
         f'kube apply --filename="$(dirname "$0")/{NAMESPACE_FILE}"',
-        _FROM_SETTINGS.format(file=shlex.quote(settings_file))
+        _FROM_SETTINGS.format(install=_INSTALL, file=shlex.quote(settings_file))
         if settings_file
         else f"render secret generic gitops-rollout-git --namespace={NAMESPACE}{from_files} | save",
     ]
-    for setup in setups:
-        if not setup.model:
-            commands += _read_access(setup, files, variables)
-    for command, setup in elsewhere:
-        if not setup.model:
-            commands += [f'\nkube() {{ {command} "$@"; }}', *_read_access(setup, files, variables)]
+    commands += [_LOGINS] if has_logins else []
     assignments = "".join(
         f'[ -n "${{{variable}:-}}" ] || {variable}={_quote_path(path)}\n'
         for variable, path in variables.items()
@@ -81,37 +84,3 @@ def render_secrets_script(
 
 def _quote_path(path: str) -> str:
     return '"$HOME"' + shlex.quote(path[1:]) if path.startswith("~/") else shlex.quote(path)
-
-
-def _read_access(setup: SyncSetup, files: Mapping[str, str], variables: dict[str, str]) -> Iterator[str]:
-    """Yield the commands that let the sync tool read the output, and add their files to `variables`."""
-    output, is_flux = setup.output, setup.tool is SyncTool.FLUX
-    yield f"\n# {setup.tool.display_name} only needs to read {output.url}: prefer a read-only login."
-    create = f"render secret generic {setup.secret} --namespace={setup.namespace}"
-    if output.url.startswith(("http://", "https://")):
-        token = output.credentials.password if output.credentials else None
-        variables.setdefault(
-            "READ_TOKEN_FILE", (token.file if isinstance(token, Secret) else None) or "token"
-        )
-        # A trailing newline would be part of the password.
-        create = f"tr -d '\\r\\n' <\"$READ_TOKEN_FILE\" |\n  {create} \\\n    --from-literal=username=git"
-        create += " --from-file=password=/dev/stdin"
-    else:
-        variables.setdefault("READ_KEY_FILE", files.get("ssh-key", "ssh-key"))
-        create += f' --from-file={"identity" if is_flux else "sshPrivateKey"}="$READ_KEY_FILE"'
-        if is_flux:
-            variables.setdefault("KNOWN_HOSTS_FILE", files.get("known-hosts", "known_hosts"))
-            create += ' --from-file=known_hosts="$KNOWN_HOSTS_FILE"'
-    if output.ca_file:
-        variables.setdefault("READ_CA_FILE", output.ca_file)
-    if is_flux:
-        yield create + (' --from-file=ca.crt="$READ_CA_FILE"' if output.ca_file else "") + " | save"
-        return
-    yield f"{create} --from-literal=url={shlex.quote(output.url)} |"
-    yield "  kube label --local --filename=- --output=yaml argocd.argoproj.io/secret-type=repository | save"
-    if output.ca_file:
-        host = shlex.quote(urlsplit(output.url).hostname or "")
-        yield (
-            f"render configmap argocd-tls-certs-cm --namespace={setup.namespace} "
-            f'--from-file={host}="$READ_CA_FILE" | save'
-        )

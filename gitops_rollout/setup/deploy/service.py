@@ -1,11 +1,14 @@
 """Write the kustomize overlay of the service: image, settings, permissions, open ports and scraping."""
 
+import json
 import posixpath
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import asdict
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, namespace_of, sequence
+from gitops_rollout.api.settings.installed import INSTALLED_VARIABLE, NAMESPACE
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy import shipped
@@ -14,7 +17,6 @@ from gitops_rollout.setup.deploy.pod_settings import PodSettings, list_urls
 from gitops_rollout.setup.proposal.settings import Notes
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 
-NAMESPACE = "gitops-rollout"
 SETTINGS_FILE = "service/gitops-rollout.yaml"
 PLACEHOLDER_IMAGE = "registry.example.com/gitops-rollout"
 _SHIPPED = "shipped"
@@ -63,7 +65,10 @@ def render_service(  # noqa: PLR0913
     ]
     patches = [_patch("NetworkPolicy", opened)] if opened else []
     generator: Object = {"name": NAMESPACE, "behavior": "replace", "files": ["gitops-rollout.yaml"]}
-    if pod.is_derived:  # create-secrets.sh makes the ConfigMap
+    if pod.installed:  # the ConfigMap has the user's own file
+        variable: Object = {"name": INSTALLED_VARIABLE, "value": json.dumps(asdict(pod.installed))}
+        path = "/spec/template/spec/containers/0/env/-"
+        patches.append(_patch("Deployment", [{"op": "add", "path": path, "value": variable}]))
         deletion: Object = {
             "$patch": "delete",
             "apiVersion": "v1",
@@ -76,12 +81,12 @@ def render_service(  # noqa: PLR0913
         resources=[f"../{_SHIPPED}/deploy/base"],
         components=[f"../{_SHIPPED}/{folder}" for folder in components],
         images=[{"name": PLACEHOLDER_IMAGE, **{key: value for key, value in new_image.items() if value}}],
-        configMapGenerator=[] if pod.is_derived else [generator],
+        configMapGenerator=[] if pod.installed else [generator],
         patches=[*patches, *role_patches],
     )
     return {
         f"service/{shipped.KUSTOMIZATION}": emit(overlay, sort=False),
-        **({} if pod.is_derived else {SETTINGS_FILE: _SETTINGS_HEADER + emit(pod.document, sort=False)}),
+        **({} if pod.installed else {SETTINGS_FILE: _SETTINGS_HEADER + emit(pod.document, sort=False)}),
         **_copy(["deploy/base", *components]),
     }
 

@@ -11,7 +11,7 @@
 import json
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from gitops_rollout.api.errors import BadSettings
@@ -26,8 +26,10 @@ from gitops_rollout.api.json_values import (
     text,
     with_at,
 )
+from gitops_rollout.api.settings.integrations import ForgeSettings
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
+from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.setup.deploy import shipped
 from gitops_rollout.setup.deploy.carried import (
     assume_variable_owners,
@@ -35,9 +37,10 @@ from gitops_rollout.setup.deploy.carried import (
     carry_to_flux,
     find_predecessors,
 )
+from gitops_rollout.setup.deploy.plan import SyncLogin
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
-from gitops_rollout.source.lint.manifests.sync_objects import find_repository
+from gitops_rollout.source.lint.manifests.sync_objects import find_repository, is_self_sync
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.passthrough.sync_review import Destination
 from gitops_rollout.source.sync_overlays import list_sources
@@ -59,7 +62,8 @@ class SyncTool(StrEnum):
         return "Kustomization" if self is SyncTool.FLUX else "Application"
 
 
-_READ_SECRET = "rollouts-read"  # noqa: S105  # the name of a Secret
+READ_SECRET = "rollouts-read"  # noqa: S105  # the name of a Secret
+"""The names of the Secrets that `install` manages end with this."""
 _SOURCE_KINDS = {SyncTool.FLUX: "GitRepository", SyncTool.ARGOCD: "Application"}
 _DEFAULT_NAMESPACES = {SyncTool.FLUX: "flux-system", SyncTool.ARGOCD: "argocd"}
 _SCHEMES = ("http://", "https://", "ssh://", "git@")
@@ -78,8 +82,10 @@ class SyncSetup:
     output: OutputSettings
     objects: list[Object]
     model: str
-    """The kind and name of the reader whose credentials are used. If it is "", `secret` is needed."""
-    secret: str
+    """The kind and name of the reader whose credentials are used; empty without one."""
+    login: SyncLogin
+    access: Object
+    """The fields by which a GitRepository reaches the repository."""
 
 
 def detect_sync_tool(cluster: ClusterFacts, source_url: str) -> SyncTool | None:
@@ -100,13 +106,20 @@ def build_sync_setup(  # noqa: PLR0913
     is_alone: bool,
     source: Source | None = None,
     destination: Destination | None = None,
+    has_token: bool = False,
 ) -> SyncSetup:
-    """Return the objects for a pipeline. Its name prefixes theirs, unless it is the only one (`is_alone`)."""
+    """Return the objects for a pipeline. Its name prefixes theirs, unless it is the only one (`is_alone`).
+
+    `has_token` says that the user will give the tool a token, so that it needs no deploy key.
+    """
     output = pipeline.output
     owners = find_predecessors(tool.syncer_kind, pipeline, cluster, source)
     reader = _choose_reader(_find_readers(tool, cluster, output.url), owners)
     namespace = _choose_namespace(tool, cluster, reader, owners)
     prefix = "" if is_alone else f"{pipeline.name}."
+    access = _choose_access(
+        tool, output.url, reader, prefix + READ_SECRET, None if has_token else pipeline.forge
+    )
 
     if tool is SyncTool.FLUX:
         sync_namespace = _choose_kustomization_namespace(owners, default=namespace)
@@ -115,14 +128,14 @@ def build_sync_setup(  # noqa: PLR0913
         # The source may use Flux's variables although no owner was seen that sets them.
         if source is not None and not any(at(owner, "spec", "postBuild") for owner in owners):
             owners += assume_variable_owners(source, sync_namespace)
-        repository = _build_git_repository(output, reader, prefix)
+        repository = build_git_repository(access, output.branch)
         source_ref: Object = {"kind": "GitRepository", "name": prefix + name_of(repository)}
         if sync_namespace != namespace:
             source_ref["namespace"] = namespace
         kustomization = _build_kustomization(output, source_ref, sync_namespace, prefix)
         objects = carry_to_flux(owners, repository, kustomization, destination)
     else:
-        application_sets = _build_application_sets(output, reader, prefix)
+        application_sets = _build_application_sets(output, text(access["url"]), reader, prefix)
         objects = [
             carry_to_argocd(owners, application_set, destination) for application_set in application_sets
         ]
@@ -139,8 +152,47 @@ def build_sync_setup(  # noqa: PLR0913
         output=output,
         objects=objects,
         model=f"{reader['kind']} {namespace}/{name_of(reader)}" if reader else "",
-        secret=prefix + _READ_SECRET,
+        login=_describe_login(tool, namespace, access, pipeline),
+        access=access,
     )
+
+
+def find_source_access(
+    setup: SyncSetup, pipeline: Pipeline, cluster: ClusterFacts, *, has_token: bool
+) -> tuple[Object, SyncLogin]:
+    """Return how the tool of a pipeline's output reaches its source."""
+    url = pipeline.source.url
+    if same_repository(url, pipeline.output.url):
+        return setup.access, setup.login
+    readers = (
+        each for each in _find_readers(setup.tool, cluster, url) if namespace_of(each) == setup.namespace
+    )
+    access = _choose_access(
+        setup.tool,
+        url,
+        next(readers, {}),
+        f"source.{READ_SECRET}",
+        None if has_token else source_forge(pipeline),
+    )
+    return access, replace(_describe_login(setup.tool, setup.namespace, access, pipeline), is_source=True)
+
+
+def _choose_access(
+    tool: SyncTool, url: str, reader: Object, secret: str, forge: ForgeSettings | None
+) -> Object:
+    """Use the reader's URL and credentials, or else a Secret that `install` fills."""
+    if reader and tool is SyncTool.FLUX:
+        return {name: value for name, value in mapping(reader["spec"]).items() if name in _FLUX_ACCESS}
+    if reader:
+        url = _spelling_of(url, reader)
+    elif forge and forge.url == "https://github.com":  # its API creates deploy keys, but no tokens
+        url = f"ssh://git@github.com/{forge.repository}.git"
+    return {"url": url, "secretRef": {"name": secret}}
+
+
+def _describe_login(tool: SyncTool, namespace: str, access: Object, pipeline: Pipeline) -> SyncLogin:
+    secret = text(at(access, "secretRef", "name"))
+    return SyncLogin(tool.value, namespace, text(access.get("url")), secret, pipeline.name)
 
 
 def build_request_rights(setups: Sequence[SyncSetup]) -> list[Object]:
@@ -198,7 +250,7 @@ def _choose_kustomization_namespace(owners: Sequence[Object], default: str) -> s
 def _find_readers(tool: SyncTool, cluster: ClusterFacts, url: str) -> list[Object]:
     """Return the tool's objects that read this repository; first the Applications that apply a workload."""
     readers = [value for value in cluster.of_kind(_SOURCE_KINDS[tool]) if _spelling_of(url, value)]
-    return sorted(readers, key=lambda reader: _applies_workload(reader, cluster), reverse=True)
+    return sorted(readers, key=lambda reader: (not _applies_workload(reader, cluster), is_self_sync(reader)))
 
 
 def _applies_workload(application: Object, cluster: ClusterFacts) -> bool:
@@ -218,18 +270,13 @@ def _spelling_of(url: str, reader: Object) -> str:
     return next((own for own in urls if own.startswith(_SCHEMES) and same_repository(own, url)), "")
 
 
-def _build_git_repository(output: OutputSettings, reader: Object, prefix: str) -> Object:
-    """Point the shipped GitRepository at the output branch, with the reader's credentials or a new Secret."""
+def build_git_repository(access: Object, branch: str) -> Object:
+    """Point the shipped GitRepository at a branch."""
     (repository,) = shipped.read_objects("deploy/flux/source/source.yaml")
-    access: Object
-    if reader:
-        access = {name: value for name, value in mapping(reader["spec"]).items() if name in _FLUX_ACCESS}
-    else:
-        access = {"url": output.url, "secretRef": {"name": prefix + _READ_SECRET}}
     defaults = {
         name: value for name, value in mapping(repository["spec"]).items() if name not in _FLUX_ACCESS
     }
-    repository["spec"] = {**access, **defaults, "ref": {"branch": output.branch}}
+    repository["spec"] = {**access, **defaults, "ref": {"branch": branch}}
     return repository
 
 
@@ -251,10 +298,10 @@ def _build_kustomization(output: OutputSettings, source_ref: Object, namespace: 
     return with_at({**parent, "spec": spec}, ("metadata", "namespace"), namespace)
 
 
-def _build_application_sets(output: OutputSettings, reader: Object, prefix: str) -> list[Object]:
+def _build_application_sets(output: OutputSettings, url: str, reader: Object, prefix: str) -> list[Object]:
     """Point the shipped ApplicationSets at the output branch, in the reader's project."""
     fields: Object = {
-        "repoURL": _spelling_of(output.url, reader) or output.url,
+        "repoURL": url,
         "revision": output.branch,
         "targetRevision": output.branch,
         "project": text(at(reader, "spec", "project")) or "default",

@@ -9,6 +9,7 @@ then calls the other modules. `fleet` previews the objects that will be publishe
 - The source: `effect_checks` reports the fields without effect.
 - The cluster: `cluster_checks` and `permissions` compare it with the published objects. `sync_checks` covers
   Flux and Argo CD.
+- The service's port, and the sync tool's login: `installation_checks`.
 - Metrics: `metric_checks` tries each policy's queries with `series_probe`.
 - `doctor upgrade`: `upgrade_impact`.
 

@@ -42,6 +42,7 @@ from gitops_rollout.setup.doctor import cluster_checks
 from gitops_rollout.setup.doctor.effect_checks import check_effects, describe_warnings
 from gitops_rollout.setup.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.setup.doctor.forge_checks import check_branch_rules, check_forge_permissions
+from gitops_rollout.setup.doctor.installation_checks import check_service_settings, check_sync_logins
 from gitops_rollout.setup.doctor.metric_checks import check_connection, try_metric_checks
 from gitops_rollout.setup.doctor.permissions import (
     ResourceLookup,
@@ -74,6 +75,7 @@ _EXEMPT = "exempt the branches below gitops-rollout/gate from that rule (docs/gu
 def run_doctor_checks(runner: PipelineRunner) -> dict[str, Finding]:
     """Run every check that applies to the pipeline, and return the findings by name."""
     findings = {name: _run_check(check) for name, check in _connection_checks(runner)}
+    findings.update(check_service_settings(runner.settings, runner.pipeline))
     runner.refresh_schemas()
     fleet, report = cache(partial(read_fleet, runner)), None
     reachable = all(
@@ -107,6 +109,11 @@ def run_doctor_checks(runner: PipelineRunner) -> dict[str, Finding]:
         findings.update(_check_cluster(runner, fleet))
     except RolloutError as error:
         findings["cluster"] = _error_finding(error)
+    try:
+        if runner.cluster_observer and findings["cluster"].answer is Answer.YES:
+            findings.update(check_sync_logins(runner.cluster_observer, runner.settings, runner.pipeline))
+    except RolloutError as error:
+        findings["sync: login"] = Finding(Answer.UNKNOWN, f"it could not be tested: {error}")
     return findings
 
 

@@ -3,7 +3,7 @@
 import os
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
@@ -12,13 +12,15 @@ from pathlib import Path
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.settings.installed import NAMESPACE
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.locations import repository_id, same_repository
 from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.secret_files import find_key, list_files
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.infra.git.checkout import Checkout
 from gitops_rollout.infra.git.local_trees import ask_checkout
-from gitops_rollout.service.pipeline.settings_file import read_settings_document
+from gitops_rollout.service.pipeline.settings_file import read_settings_document, read_written
 from gitops_rollout.setup.deploy.installation import (
     LISTED_KINDS,
     SECRETS_SCRIPT,
@@ -27,7 +29,8 @@ from gitops_rollout.setup.deploy.installation import (
 )
 from gitops_rollout.setup.deploy.plan import PLAN_FILE, parse_plan
 from gitops_rollout.setup.deploy.remote_access import KUBECONFIG_SCRIPT
-from gitops_rollout.setup.deploy.service import NAMESPACE, SETTINGS_FILE
+from gitops_rollout.setup.deploy.self_sync import PlaceInSource
+from gitops_rollout.setup.deploy.service import SETTINGS_FILE
 from gitops_rollout.setup.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.setup.live_cluster import read_cluster
 from gitops_rollout.setup.planner import ReadCluster
@@ -177,6 +180,8 @@ def add_deployment(
         settings_file=os.path.relpath(config, target.folder)
         if config and not _has_own_settings(target, checkout)
         else "",
+        place=_locate_in_source(target.folder, config, checkout, pipelines),
+        has_token=bool(os.environ.get("READ_TOKEN_FILE")),
     )
     notes = installation.notes
     extended = replace(
@@ -187,6 +192,22 @@ def add_deployment(
         to_do=tuple(dict.fromkeys((*proposal.to_do, *notes.to_do))),
     )
     return extended, Deployment(target.folder, installation)
+
+
+def _locate_in_source(
+    folder: Path, config: Path | None, checkout: Checkout | None, pipelines: Sequence[Pipeline]
+) -> PlaceInSource | None:
+    """Return None unless the folder and the settings are on the one branch that all pipelines read."""
+    if config is None or checkout is None or len({pipeline.source.branch for pipeline in pipelines}) > 1:
+        return None
+    paths = checkout.paths_of([folder, config])
+    is_source = all(
+        same_repository(over_https(checkout.url), over_https(each.source.url)) for each in pipelines
+    )
+    if not is_source or len(paths) != 2:
+        return None
+    files = list_files(read_written(config)) if config.is_file() else []
+    return PlaceInSource(paths[0], paths[1], all(find_key(path) for _, path in files))
 
 
 def _has_own_settings(target: Target, checkout: Checkout | None) -> bool:

@@ -103,6 +103,8 @@ class NextSteps:
             yield f"{git} push origin HEAD{remark}"
         if checkout.branch != self.branch:
             yield f"# Merge that commit into {self.branch}."
+        elif self.deployment and not checkout.is_source:
+            yield f"# If {self.branch} is protected, push to another branch, and merge its pull request."
 
     @property
     def _can_push_later(self) -> bool:

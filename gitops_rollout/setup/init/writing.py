@@ -7,12 +7,17 @@ from pathlib import Path
 
 from gitops_rollout.api.errors import BadSettings, Refused
 from gitops_rollout.infra.git.user_checkout import commit_new_files, list_uncommitted
+from gitops_rollout.service.pipeline.local_files import SharedSettings
 from gitops_rollout.setup.init.earlier_run import EarlierRun, is_permanent, save_run
 from gitops_rollout.setup.init.next_steps import COMMIT_MESSAGE, NextSteps
 
 
 def write_files(
-    files: Mapping[Path, str], schemas: Mapping[Path, str], steps: NextSteps, run: EarlierRun
+    files: Mapping[Path, str],
+    schemas: Mapping[Path, str],
+    steps: NextSteps,
+    run: EarlierRun,
+    shared: SharedSettings,
 ) -> None:
     checkout = steps.checkout
     edited = steps.proposal._edits
@@ -20,6 +25,8 @@ def write_files(
     if steps.is_committed and checkout and edits and (changed := list_uncommitted(checkout.root, [*edited])):
         raise Refused(f"init edits {changed[0]}, so first commit your own changes to it. Nothing was written")
     with _writing({**files, **schemas, **edits}, steps.config, run, edits.keys()):
+        if steps.config in files:
+            shared.save_record()
         if steps.is_committed and checkout and (paths := checkout.paths_of([*files, *edits])):
             paths += steps.list_schemas_to_commit()
             if not run.digests or list_uncommitted(checkout.root, paths):

@@ -4,12 +4,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.settings.installed import PLACE_FIELDS
 from gitops_rollout.setup.proposal.order import is_production
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.units import environment_rank
-
-PLACE_FIELDS = ("cluster", "syncCluster")
-"""The settings of a pipeline that name a cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +53,12 @@ def list_places(pipelines: Sequence[Json]) -> list[Object]:
     """Return each cluster that the settings name, once."""
     places = [place_of(at(pipeline, name)) for pipeline in pipelines for name in PLACE_FIELDS]
     return [place for index, place in enumerate(places) if place and place not in places[:index]]
+
+
+def find_kubeconfig(settings: Object) -> str:
+    """Return the kubeconfig that all clusters of the settings name; empty if they do not agree on one."""
+    named = {text(place.get("kubeconfig")) for place in list_places(sequence(settings.get("pipelines")))}
+    return named.pop() if len(named) == 1 else ""
 
 
 def describe_home(home: Object, pipelines: Sequence[Json]) -> list[str]:

@@ -144,3 +144,36 @@ def test_export_is_applied_only_once_nothing_would_sync_the_output(environment, 
 
     assert ".retired-owners" in git("ls-files").split()
     assert handed_over.items() <= environment.uids().items()
+
+
+def test_a_refused_push_stops_no_owner_before_its_branch_is_merged(environment, root, tmp_path, monkeypatch):
+    pipeline = environment.pipeline
+    pipeline.commit({"chat.yaml": serving(replicas=1)})
+    environment.apply(root)
+    environment.until(lambda: "ModelServing/chat" in environment.uids())
+    environment.kthena.settle()
+    environment.tool.resync()
+    before = environment.uids()
+    git("clone", "-q", "-b", "main", pipeline.team.source, tmp_path / "checkout")
+    monkeypatch.chdir(tmp_path / "checkout")
+    git("config", "user.name", "Test")
+    git("config", "user.email", "test@example.com")
+    git("config", "core.hooksPath", tmp_path)
+    hook = tmp_path / "pre-push"
+    hook.write_text("#!/bin/sh\necho Pushing is closed >&2; exit 1\n")
+    hook.chmod(0o755)
+    refused = pipeline("adopt", "--take", "--push")
+    assert (refused.code, "Pushing is closed" in " ".join(refused.err.split())) == (1, True)
+
+    hook.write_text("#!/bin/sh\n! grep -q ' refs/heads/main '\n")
+    waiting = pipeline("adopt", "--take", "--push")
+    assert (waiting.code, "Open a pull request" in " ".join(waiting.err.split())) == (3, True)
+    assert "still applies" in pipeline("adopt").out
+    assert git("status", "--porcelain") + git("log", "origin/main..") == ""
+
+    (branch,) = git("branch", "-r", "--list", "origin/gitops-rollout/*").split()
+    git("push", "--no-verify", "origin", f"{branch}:main")
+    environment.tool.resync()
+    taken = pipeline("adopt", "--take", "--push")
+    assert (taken.code, "to do" in taken.err, Path(".retired-owners").exists()) == (0, False, True)
+    assert before.items() <= environment.uids().items()

@@ -1,7 +1,8 @@
 """A stand-in for Argo CD's application and ApplicationSet controllers, as observed on v3.5.
 
-It tracks objects by annotation, and knows the Git directory and list generators. It has no health checks,
-hooks or Helm. It notices drift only when it is refreshed, and takes every deny window for active.
+It tracks objects by annotation, and knows the Git directory and list generators. It has no health checks
+or hooks, and of Helm's options only `fileParameters`.
+It notices drift only when it is refreshed, and takes every deny window for active.
 """
 
 import json
@@ -212,9 +213,14 @@ class StandIn:
         if included := directory.get("include"):  # it knows only a list of files
             texts = ((folder / file).read_text() for file in included.strip("{}").split(","))
             values = [value for text in texts for value in yaml.safe_load_all(text)]
+        elif (folder / "Chart.yaml").exists() and "fileParameters" in source.get("helm", {}):
+            files = {each["name"]: each["path"] for each in source["helm"]["fileParameters"]}
+            values = self._repositories.render_chart(folder, files)
         else:
             recurse = bool(directory.get("recurse"))
-            values = self._repositories.build(folder, source.get("kustomize", {}), recurse=recurse)
+            values = self._repositories.build(
+                folder, source.get("kustomize", {}), recurse=recurse, is_confined=True
+            )
         for value in values:
             if self._objects.is_namespaced(value):
                 value["metadata"].setdefault("namespace", default)

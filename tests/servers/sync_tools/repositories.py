@@ -42,8 +42,13 @@ class Repositories:
     def checkout(self, commit: str) -> Path:
         return self._folder / commit
 
-    def build(self, folder: Path, overlay: Mapping[str, Any], *, recurse: bool) -> list[Any]:
-        """Return a folder's objects, after the kustomize fields in `overlay`. Namespaces come first."""
+    def build(
+        self, folder: Path, overlay: Mapping[str, Any], *, recurse: bool, is_confined: bool = False
+    ) -> list[Any]:
+        """Return a folder's objects, after the kustomize fields in `overlay`. Namespaces come first.
+
+        A kustomization that `is_confined` may read no file outside its folder.
+        """
         if (folder / _KUSTOMIZATION).exists():
             fields = yaml.safe_load((folder / _KUSTOMIZATION).read_bytes())
             files = [folder / name for name in fields.get("resources") or ()]
@@ -57,10 +62,22 @@ class Repositories:
             scratch = Path(mkdtemp(dir=self._folder))
             resources = [os.path.relpath(file, scratch) for file in files]
             (scratch / _KUSTOMIZATION).write_text(yaml.safe_dump({"resources": resources, **overlay}))
-            command = [program("kustomize"), "build", "--load-restrictor=LoadRestrictionsNone", str(scratch)]
+            restrictor = "RootOnly" if is_confined and files == [folder] else "None"
+            command = [
+                program("kustomize"),
+                "build",
+                f"--load-restrictor=LoadRestrictions{restrictor}",
+                str(scratch),
+            ]
             texts = [self._run(command)]
         objects = [value for text in texts for value in yaml.load_all(text, yaml.CSafeLoader) if value]
         return sorted(objects, key=lambda value: value["kind"] != "Namespace")
+
+    def render_chart(self, folder: Path, files: Mapping[str, str]) -> list[Any]:
+        """`files` has a path from the chart's folder for each value."""
+        options = [f"--set-file={name}={folder / path}" for name, path in files.items()]
+        rendered = self._run([program("helm"), "template", str(folder), *options])
+        return [value for value in yaml.load_all(rendered, yaml.CSafeLoader) if value]
 
     def _run(self, command: list[str]) -> str:
         variables = {"PATH": os.environ["PATH"], "HOME": str(self._folder), "GIT_TERMINAL_PROMPT": "0"}

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.paths import iter_scalars
+from gitops_rollout.api.settings.installed import SELF_SYNC_LABEL
 from gitops_rollout.source.lint.manifests.sync_fields import Scope, Treatment, classify_fields
 
 _OUTPUT_FOLDER = re.compile(
@@ -78,6 +79,11 @@ def syncs_output(syncer: Object) -> bool:
     """Return whether the path of a Kustomization or an Application is one that only an output has."""
     path = text(at(syncer, "spec", "path") or at(syncer, "spec", "source", "path")).rstrip("/")
     return path.endswith("/_flux") or _OUTPUT_FOLDER.search(path) is not None
+
+
+def is_self_sync(value: Object) -> bool:
+    """Return whether a sync object applies the service's own installation, which has no workload."""
+    return at(value, "metadata", "labels", SELF_SYNC_LABEL) is not None
 
 
 def find_repository(syncer: Object, objects: Iterable[Object]) -> Object:
