@@ -17,7 +17,7 @@ from tests.forge.support.testbed import MEL
 from tests.manual.guide import follows
 from tests.manual.pod import SERVICE, running_service_pods
 from tests.manual.production import EXEC, THREE_COMMANDS
-from tests.manual.test_production import GOOD, production, workload
+from tests.manual.serving_team import GOOD, production, workload
 from tests.servers.api_server import wait_until
 from tests.servers.sync_tools.objects import reference
 
