@@ -224,6 +224,8 @@ class StandIn:
         for value in values:
             if self._objects.is_namespaced(value):
                 value["metadata"].setdefault("namespace", default)
+            else:  # kustomize gives one to the cluster-scoped kinds that it does not know
+                value["metadata"].pop("namespace", None)
             namespace, own_name, group, kind = identity(value)
             tracking_id = f"{name}:{group}/{kind}:{namespace or default}/{own_name}"
             targets.append(with_metadata(value, "annotations", {TRACKING: tracking_id}))
