@@ -276,6 +276,7 @@ class Production:
                 value
                 for value in self.tool.objects.list(*flux.KUSTOMIZATION)
                 if not value["spec"].get("suspend")
+                and value["spec"]["sourceRef"]["name"].endswith("rollouts")
             )
             statuses = (value.get("status", {}) for value in syncing)
             return all(status.get("lastAppliedRevision", "").endswith(commit) for status in statuses)
