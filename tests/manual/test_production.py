@@ -12,75 +12,16 @@ from itertools import islice
 
 import pytest
 
+from gitops_rollout.api.settings.secret_files import choose_key
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.manual.guide import DOCS, follows, read_commands
 from tests.manual.pod import running_service_pods
-from tests.manual.production import BAD, SET_UP, THREE_COMMANDS, WORKLOADS, install, open_production
+from tests.manual.production import BAD, SET_UP, THREE_COMMANDS, WORKLOADS, install
+from tests.manual.serving_team import GOOD, production, workload
 from tests.servers.gateways import GATEWAY
-from tests.servers.sync_tools import real_controllers
 
+__all__ = ["production"]
 pytestmark = [pytest.mark.real, pytest.mark.slow]
-OLD, GOOD = "vllm/vllm-openai:v0.10.2", "vllm/vllm-openai:v0.11.0"
-WORKLOAD = """\
-apiVersion: workload.serving.volcano.sh/v1alpha1
-kind: ModelServing
-metadata: {{name: {name}, namespace: serving}}
-spec:
-  replicas: 2
-  template:
-    roles:
-    - name: server
-      replicas: 1
-      workerReplicas: 0
-      entryTemplate:
-        metadata: {{labels: {{app: {name}}}}}
-        spec:
-          containers:
-          - name: vllm
-            image: {image}
-            ports: [{{name: http, containerPort: 8000}}]
-            envFrom: [{{configMapRef: {{name: engine}}}}]
-            resources: {{limits: {{nvidia.com/gpu: 1}}}}
----
-apiVersion: v1
-kind: Service
-metadata: {{name: {name}, namespace: serving}}
-spec: {{selector: {{app: {name}}}, ports: [{{port: 8000}}]}}
----
-apiVersion: gateway.networking.k8s.io/v1
-kind: HTTPRoute
-metadata: {{name: {name}, namespace: serving}}
-spec:
-  parentRefs: [{{name: edge}}]
-  hostnames: [{name}.example.com]
-  rules: [{{backendRefs: [{{name: {name}, port: 8000}}]}}]
-"""
-SHARED = """\
-apiVersion: v1
-kind: Namespace
-metadata: {name: serving}
----
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: engine, namespace: serving}
-data: {DTYPE: bf16}
-"""
-
-
-def workload(name, image):
-    return {f"models/{name}.yaml": WORKLOAD.format(name=name, image=image)}
-
-
-@pytest.fixture(params=["flux", "argocd", "real-flux", "real-argocd"])
-def production(request, guide, populated, tmp_path):
-    name, real = request.param.removeprefix("real-"), request.param.startswith("real-")
-    if real:
-        real_controllers.read_crds(name)  # skips before any server starts
-    guide.stand_in("docker")
-    with open_production(guide, populated, tmp_path, name, real=real) as opened:
-        opened.create_repository(
-            {**workload("chat", OLD), **workload("coder", OLD), "models/shared.yaml": SHARED}
-        )
-        yield opened
 
 
 def test_the_set_up_has_three_commands_after_the_image():
@@ -151,12 +92,18 @@ def test_three_commands_install_and_a_second_run_sends_edited_settings(guide, pr
             "echo 0123456789abcdef > ~/viewer\n"
             "printf 'listen: 127.0.0.1:8080\\nauth: {tokenFile: ~/viewer}\\n' >> gitops-rollout.yaml"
         )
+        assert "lacks your changes to gitops-rollout.yaml" in guide.shell("gitops-rollout install --yes", 1)
+        production.push({})
         again = guide.shell("unset ADMIN_TOKEN; gitops-rollout install --yes")
 
     assert ("Protect" in again, "Hand over" in again) == (False, False)
     newest = max(tmp_path.glob("pod-?"))
     assert "tokenFile" in guide.shell("kubectl -n gitops-rollout get configmap gitops-rollout -o yaml")
-    assert (newest / "run/secrets/gitops-rollout/token").read_text() == "0123456789abcdef\n"
+    in_pod = load_settings(newest / "etc/gitops-rollout/gitops-rollout.yaml")
+    assert in_pod.pipelines[0].output.credentials.password_file.startswith(str(newest))
+    assert (
+        newest / "run/secrets/gitops-rollout" / choose_key("~/viewer")
+    ).read_text() == "0123456789abcdef\n"
     assert production.pods() == adopted
 
 
