@@ -8,6 +8,14 @@ from tests.stories.story import Story
 pytestmark = pytest.mark.slow
 
 STORIES = {
+    "rollback_to_stable_undoes_a_running_rollback": """
+        pipelines eu
+        commit image=2
+        finish
+        rollback eu
+        rollback eu --now --to 2
+        finish
+    """,
     "rollback_repeats_an_aborted_rollback": """
         pipelines eu
         commit image=2

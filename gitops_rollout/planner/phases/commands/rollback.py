@@ -160,8 +160,10 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     if state.held is not None and state.held.insteadOf == source_digest:
         is_kept_out = not state.held.temporary
     held = Held(target.id, source_digest, temporary=is_backward and not is_kept_out)
-    # A target that is also the source's revision needs a hold only while a candidate is in its way.
+    # A target that is also the source's revision needs a hold only while a candidate is in its way, or if
+    # the source is not read, so that nothing else would move towards it.
     must_wait = state.candidate is not None and target.id not in (state.stable, state.offered)
+    must_wait |= inputs.desired.spec is None and target.id != (state.offered or state.stable)
     builder = builder.with_state(held=held if must_wait or target.digest != source_digest else None)
     # The command overrides an earlier rejection, and does not wait for a postponed rollout's next try.
     return causes.make_urgent(builder.with_postponement(retryAt=None).with_state(rejected=None))
