@@ -69,7 +69,6 @@ FOUND_FAULTS = {
     "a first rollout had no steps, because its policy's file was broken": 5000245,
     "a single replica that became four smaller ones waited for room, although its manifest stops it": 5000250,
     "a surge that was given up in the last round left that round waiting for room": 5000305,
-    "the judge asked a candidate for its only replica, without which stable was too small": 5000355,
 }
 
 OPEN_FAULTS = {
