@@ -8,6 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
+from unittest.mock import patch
 
 import jwt
 import pytest
@@ -43,6 +44,7 @@ from gitops_rollout.infra.git.remote import Remote, SshCredentials
 from gitops_rollout.infra.git.repository import open_repository
 from gitops_rollout.router.client.http_client import HttpRouters
 from gitops_rollout.service.notifications.http_receiver import HttpReceiver
+from gitops_rollout.setup import sync_secrets
 from tests.infra.git.conftest import BOT
 from tests.project.checkout import ROOT
 from tests.servers.ports import reserve_port
@@ -155,6 +157,11 @@ def call_receiver(hole: BlackHole) -> None:
         client.send("1", b"{}", "application/json", NOW)
 
 
+def call_sync_login(hole: BlackHole) -> None:
+    with patch.object(sync_secrets, "_TIMEOUT_SECONDS", 1):
+        sync_secrets.is_offered("git-upload-pack", f"{hole.url}/a.git", None, None)
+
+
 CALLS: dict[str, Callable[[BlackHole], None]] = {
     "git": lambda hole: call_git(hole, f"{hole.url}/a.git"),
     "ssh": call_ssh,
@@ -171,6 +178,7 @@ CALLS: dict[str, Callable[[BlackHole], None]] = {
     "rollouts": call_rollouts,
     "access": call_access,
     "receiver": call_receiver,
+    "sync login": call_sync_login,
 }
 CLIENTS = {
     "checks/metrics/prometheus_client",
@@ -189,6 +197,7 @@ CLIENTS = {
     "checks/probe/client",
     "router/client/http_client",
     "service/notifications/http_receiver",
+    "setup/sync_secrets",
 }
 """The modules that open connections. CALLS covers them, except the probe's and the router's, tested below."""
 
