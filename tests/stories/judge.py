@@ -66,6 +66,7 @@ class Judge(Model):
         if view.stable is None:
             return
         site.seen.append(self.commit)
+        site.last_read = self.commit
         least = site.find_least_count(view.stable)
         if set(view.pods) == {view.stable} and view.pods[view.stable] < least:
             self.report(Rule.COUNT, site, f"stable should keep {least} replicas, but has {view}")
@@ -183,6 +184,7 @@ class Judge(Model):
             self.judge_view(site, view)
         if outcome.succeeded and outcome.verb != "abort":
             site.seen.append(self.commit)
+            site.last_read = site.last_read if outcome.verb == "rollback" else self.commit
         ids = [(before.ids | after.ids).get(revision) for revision in serves or ()]
         if outcome.succeeded and any(ids) and not any(name and name in outcome.text for name in ids):
             self.report(Rule.COMMAND_TEXT, site, f"`{outcome.verb}` prints only: {outcome.text}")

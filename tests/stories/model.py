@@ -75,6 +75,8 @@ class Site:
     view: View = field(default_factory=View)
     seen: list = field(default_factory=list)
     """The source commits that its passes have read, from its first publication on."""
+    last_read: int = 0
+    """The last commit that was certainly read. A rollback need not read the source."""
     previous: list = field(default_factory=list)
     """The former stable revisions that no completed rollback or revert has left or skipped, oldest first."""
     reverted: Values | None = None
@@ -98,7 +100,7 @@ class Site:
     @property
     def is_scaled(self):
         """Whether the counts in the source have changed since the last pass."""
-        return len({wanted.replicas for wanted in self.source[max(self.seen, default=0) :]}) > 1
+        return len({wanted.replicas for wanted in self.source[self.last_read :]}) > 1
 
     def find_least_count(self, revision):
         """Return the lowest count that was committed with a revision, or afterwards by scaling alone."""

@@ -8,6 +8,15 @@ from tests.stories.story import Story
 pytestmark = pytest.mark.slow
 
 STORIES = {
+    "scaling_follows_a_repeated_rollback": """
+        pipelines eu
+        commit image=2
+        finish
+        rollback eu
+        commit replicas=6, no pass
+        rollback eu
+        finish
+    """,
     "rollback_to_stable_undoes_a_running_rollback": """
         pipelines eu
         commit image=2
