@@ -30,7 +30,7 @@ DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
 def report_of(chat, **changes):
     plan, state = chat.last.plan, chat.last.state
     progress = {field.name: getattr(plan, field.name) for field in fields(Progress)}
-    outline = build_outline(chat.kind, chat.key, plan.history, (state, state), lambda _: "")
+    outline = build_outline(chat.kind, chat.key, plan.history, (state, state), lambda _: ("", ""))
     return WorkloadReport(chat.key, state, outline=outline, depends_on_cluster=True, **progress | changes)
 
 

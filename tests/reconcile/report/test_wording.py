@@ -33,7 +33,7 @@ def simulate(shape, terms, **rates):
     for _ in simulation.snapshots():
         if rendered := simulation.world.services[0].last_rendered:
             kind = kind_named(rendered.key.kind)
-            report = build_report(SimpleNamespace(kind=kind), rendered, str)
+            report = build_report(SimpleNamespace(kind=kind), rendered, lambda _: ("", ""))
             describer = PendingGate(
                 SimpleNamespace(has=lambda _: False), "main:rollouts", True, report.impact
             )
