@@ -23,3 +23,13 @@ def test_printed_story_replays_the_drawn_one(seed):
     story, _ = draw_story(seed, drawn.append)
     play_story(Story.parse(str(story)), replayed.append)
     assert replayed == drawn
+
+
+@pytest.mark.parametrize("seed", [6142, 6176])
+def test_a_rollback_behind_a_leaving_candidate_outlasts_an_earlier_commit(seed):
+    assert draw_story(seed)[1] == {}
+
+
+@pytest.mark.xfail(strict=True, reason="a repeated rollback holds a commit that came after the first one")
+def test_a_commit_between_two_rollbacks_is_offered():
+    assert draw_story(6021)[1] == {}

@@ -300,7 +300,7 @@ class Held:
 
     revision: str
     insteadOf: str  # noqa: N815  # a key of the rollout file
-    """The digest of the source's revision when the command ran."""
+    """The digest of the source's revision when the command ran; empty until a pass has read the source."""
     temporary: bool = False
     """Whether that revision follows the rollback, unless a veto holds it."""
 

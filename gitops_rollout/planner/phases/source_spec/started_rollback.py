@@ -4,6 +4,8 @@ Until its last gate, the revision that a rollback leaves is still `State.stable`
 replaced the candidate would return the traffic there, so it waits. That also goes for a revert in Git.
 """
 
+from dataclasses import replace
+
 from gitops_rollout.planner.phases import fix_forward, vetoes
 from gitops_rollout.planner.phases.source_spec import succession
 from gitops_rollout.planner.state.builder import PlanBuilder
@@ -22,6 +24,9 @@ def update_hold(inputs: PlanInput, builder: PlanBuilder, newest: Revision) -> Pl
     held = state.held
     if held is None:
         return builder
+    if not held.insteadOf:  # else a commit from before the command would count as its fix
+        held = replace(held, insteadOf=newest.digest)
+        builder = builder.with_state(held=held)
     if not _lasts(inputs, builder, held, newest):
         message = "the source's revision may roll out: the rollback no longer overrides it"
         return builder.with_state(held=None).note("HOLD_ENDED", message)
