@@ -96,6 +96,7 @@ def test_whoever_brings_an_aborted_revision_back_is_its_author(world):
     commit_as(world, "ana", chat(1))
     world.poll()
     commit_as(world, "bob", chat(2))
+    world.poll(Command.RETRY)  # the very revision that was aborted needs it
     assert missing_approval(world) == "bob"
 
 
