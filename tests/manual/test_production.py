@@ -50,13 +50,17 @@ def test_adopt_promote_roll_back_and_leave_restart_no_other_pod(guide, productio
     production.push(workload("chat", GOOD))
     production.run_until("Stable")
     promoted = production.pods("chat")
-    assert (list(promoted.values()), len(production.merged)) == ([GOOD, GOOD], 3)
+    assert (list(promoted.values()), len(production.merged)) == ([GOOD, GOOD], 1)
 
     production.push(workload("chat", BAD))
     abort_while_traffic_is_stalled(guide, production)
     production.run_until("Failed")
     guide.run()
-    assert (production.pods(), len(production.merged)) == (promoted | bystanders, 4)
+    # The derived strategy is InPlace, so the canary's group has restarted, and no other.
+    assert len(promoted.keys() - production.pods("chat").keys()) == 1
+    promoted = production.pods("chat")
+    assert list(promoted.values()) == [GOOD, GOOD]
+    assert (production.pods(), len(production.merged)) == (promoted | bystanders, 2)
 
     running = objects_in_use(production)
     guide.shell("gitops-rollout export plain && kubectl delete -k install --wait=false")
