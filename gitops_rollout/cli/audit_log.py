@@ -75,7 +75,7 @@ def read_audit_events(selected: SelectedPipeline, query: AuditQuery) -> EventLis
 
 
 def _with_source_subjects(events: Sequence[Event], runner: PipelineRunner) -> tuple[Event, ...]:
-    """Give each change in the source the subject of its commit as its reason."""
+    """Use the source commit's subject as the reason of each event that has none."""
     source, commits = runner.source, {event.source for event in events if event.source}
     subjects = {}
     try:

@@ -49,7 +49,7 @@ class SourceDelivery:
         return False
 
     def describe_push(self, source: SourceCopy, command: str) -> str:
-        """Tell the user how a commit reaches the source; empty if it needs no push."""
+        """Describe how to get a commit into the source; empty if it needs no push."""
         if source.checkout is not None and source.checkout.branch != source.branch:
             return f"Merge that commit into {source.branch}"
         if source.checkout is not None and source.checkout.is_source:

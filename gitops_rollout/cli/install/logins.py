@@ -46,7 +46,7 @@ def list_other_logins(folder: InstallFolder, settings: Settings, access: Access)
 
 
 def mark_logins_checked(folder: InstallFolder) -> None:
-    """Tell `doctor` in the service's pod, which cannot read the Secrets."""
+    """Record the check on the ConfigMap, because `doctor` in the pod cannot read the Secrets."""
     config_map = (f"--namespace={NAMESPACE}", f"configmap/{NAMESPACE}")
     if read_objects(folder.plan.home, *config_map):
         options = ("--overwrite", f"--field-manager={FIELD_MANAGER}")

@@ -157,7 +157,7 @@ class Dashboard:
         return HTMLResponse(render_page("code.html", context), headers=SECURITY_HEADERS)
 
     async def stamp(self, request: Request) -> Response:
-        """Tell an open page whether it is current. It needs no thread, so slow pages do not delay it."""
+        """Return the freshness that open pages poll for. It uses no thread, so slow pages cannot delay it."""
         stamp = self._freshness(request.query_params.get("place", "")).stamp
         return PlainTextResponse(stamp, headers=SECURITY_HEADERS)
 

@@ -58,7 +58,7 @@ def describe_step_size(step: Step) -> str:
 
 
 def describe_decision(row: Row) -> str:
-    """Say who has aborted or rolled back, and why; empty if nobody has."""
+    """Describe an abort or a rollback with its author and reason; empty if there is none."""
     if (decision := row.decision) is None:
         return ""
     action = "rollback to" if decision.command == "rollback" else "abort of"
@@ -73,7 +73,7 @@ def describe_images(label: str) -> str:
 
 
 def describe_open_gate(row: Row) -> str:
-    """Say what a gate that is named after a step does; empty for any other."""
+    """Describe the effect of a step's open gate; empty for any other gate."""
     steps = [step.name for step in row.position.steps] if row.position else []
     name = row.open_gate.removesuffix(TRAFFIC_SUFFIX)
     if name not in steps or row.health is not Health.NEEDS_APPROVAL:

@@ -1,4 +1,4 @@
-"""Give Flux or Argo CD a login that can only read. The service's own is never used for that."""
+"""Create and save a read-only Git login for Flux or Argo CD. The service's credentials are never reused."""
 
 import base64
 import os

@@ -47,7 +47,7 @@ def external_check_lines(
 ) -> Iterator[str]:
     """Yield a gate's section on external checks, with reporting instructions if the attempt is `running`.
 
-    A passed check shows its samples only under `needs_reading`, when the reviewer has to judge them.
+    A passed check shows its samples only if the reviewer has to judge them (`needs_reading`).
     """
     if checks:
         yield from ("", f"External checks of {checks[0].revision}, attempt {checks[0].attempt}:")

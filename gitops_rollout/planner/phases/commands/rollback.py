@@ -202,7 +202,7 @@ def _source_digest(inputs: PlanInput, builder: PlanBuilder, target: Revision) ->
     if state.held is not None:
         return state.held.insteadOf
     if state.offered is None and state.candidate is not None and target.id != state.stable:
-        return ""  # the leaving candidate may have kept any commit waiting
+        return ""  # unknown: a newer commit may be queued behind the aborted candidate
     # A stopped target may have come from an earlier command, and only a hold would offer it again.
     stopped = (each.revision for each in (state.rejected, state.postponed) if each is not None)
     last = next((revision for revision in stopped if revision != target.id), state.stable)
