@@ -291,7 +291,9 @@ class Judge(Model):
             return
         self._reject_skipped(site, target)
         changes = list_changes(target, view.stable)
-        if all((each.kind, each.values) != ("rollback", changes) for each in self.list_own_verdicts(site)):
+        own = self.list_own_verdicts(site)
+        # A rollback that follows an aborted one is a new decision.
+        if site.rollback is None or all((each.kind, each.values) != ("rollback", changes) for each in own):
             # Going forward again says nothing against stable.
             first = next(wanted.values for wanted in site.source if wanted.values in (target, view.stable))
             is_backward = target in site.previous or first == target

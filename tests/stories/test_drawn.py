@@ -30,6 +30,5 @@ def test_a_rollback_behind_a_leaving_candidate_outlasts_an_earlier_commit(seed):
     assert draw_story(seed)[1] == {}
 
 
-@pytest.mark.xfail(strict=True, reason="a repeated rollback holds a commit that came after the first one")
-def test_a_commit_between_two_rollbacks_is_offered():
+def test_a_rollback_after_an_aborted_one_holds_the_commits_between_them():
     assert draw_story(6021)[1] == {}
