@@ -160,6 +160,8 @@ class Progress:
     room: RoomUse = NO_ROOM_USE
     counterparts: tuple[tuple[str, WorkloadKey], ...] = ()
     """The same workload in other pipelines, as far as a pending revision has made it necessary to look."""
+    polls_pipelines: bool = False
+    """Whether a commit in another pipeline can change the plan, so that no pass may skip the workload."""
     stop: EmergencyStop | None = None
     """The emergency stop that this plan records."""
     marks: tuple[EmergencyStop, ...] = ()

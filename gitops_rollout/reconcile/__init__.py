@@ -3,11 +3,11 @@
 Start with `Reconciler` in `reconciler`. A pass has three stages:
 
 - Read. `snapshot` holds all inputs (`Snapshot`), and `desired_state` derives each workload's desired state
-  from them. `reuse` decides which workloads must be planned, from the earlier decisions in `pass_cache` and
-  `waiting_rollouts`. `lost_branch` and `removal_guard` keep an accident, such as a deleted output branch or a
-  mass deletion, from reaching the cluster. `lost_state` protects workloads that run from an earlier output.
-  `dropped_folders` keeps unreferenced source folders switched off, and `chart_record` records the digests of
-  remote charts.
+  from them. `reuse` decides which workloads must be planned, from the earlier decisions in `pass_cache`,
+  `waiting_pass` and `waiting_rollouts`. `lost_branch` and `removal_guard` keep an accident, such as a deleted
+  output branch or a mass deletion, from reaching the cluster. `lost_state` protects workloads that run from
+  an earlier output. `dropped_folders` keeps unreferenced source folders switched off, and `chart_record`
+  records the digests of remote charts.
 - Plan. `workload_planner` gathers one workload's inputs, `planning` adds observations, and `guards` decides.
   `concurrency` and `environments` make rollouts wait for each other, and `rendered_plan` turns a plan into
   file changes, which `decisions` collects. `clearance` applies the rules of `after`. For that,

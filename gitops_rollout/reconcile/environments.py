@@ -28,7 +28,7 @@ from gitops_rollout.reconcile.pipeline_record import PipelineRecord, WorkloadRec
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.report.reasons import Reason
 from gitops_rollout.reconcile.report.workload_status import Tense, status_of
-from gitops_rollout.reconcile.snapshot import list_workloads
+from gitops_rollout.reconcile.snapshot import RemoteRefs, list_workloads
 from gitops_rollout.reconcile.trials import Outcome, Result
 from gitops_rollout.source.counterparts import (
     COUNTERPART_ANNOTATION,
@@ -99,7 +99,14 @@ class EarlierEnvironments:
     """The setting `after` of every pipeline."""
     read_record: Callable[[str], PipelineRecord] | None = None
     """Reads a pipeline from Git alone, and may raise RolloutError. Without it, `read_status` has to do."""
+    read_heads: Callable[[Sequence[str], RemoteRefs], str | None] = lambda _names, _refs: None
+    """Returns a version of these pipelines' settings and branches; None if one cannot be read."""
     _records: dict[str, Environment | str] = field(default_factory=dict, init=False)
+
+    def read_version(self, own: RemoteRefs) -> str | None:
+        """Return a text that changes with everything that a rollout reads from other pipelines."""
+        watched = list_watched(self._graph, self.pipeline)
+        return self.read_heads(watched, own) if watched else ""
 
     def add_order(self, inputs: PlanInput, source: Source | None) -> PlanInput:
         """Let the planner ask about each of a workload's revisions."""
@@ -142,7 +149,7 @@ class EarlierEnvironments:
         # The source's revision may take the place of a rollback's first gate, once it is cleared.
         may_follow = state.held is not None and state.offered not in (None, state.candidate)
         if may_follow and self.names and self.read_status is not None:
-            planned = replace(planned, look_again=inputs.now)
+            planned = replace(planned, polls_pipelines=True)
         is_pending = state.queued or (state.offered is not None and not targets_former_stable(state))
         watched = list_watched(self._graph, self.pipeline) if is_pending and not planned.blocked else []
         if not watched:
@@ -161,7 +168,7 @@ class EarlierEnvironments:
         planned = replace(planned, notes=(*planned.notes, *filter(None, warnings)), counterparts=matched)
         # Keep polling: events in other pipelines close a gate or clear a revision, but move none of our refs.
         may_change = (planned.gate_to_open or state.queued) and self.read_status is not None
-        return replace(planned, look_again=inputs.now) if may_change else planned
+        return replace(planned, polls_pipelines=True) if may_change else planned
 
     def list_earlier_counterparts(self, inputs: PlanInput, source: Source) -> list[WorkloadRecord]:
         """Return a workload's counterparts in all pipelines before this one. May raise RolloutError."""

@@ -184,12 +184,25 @@ class Reconciler:
             listed_refs = None
             if reuse.is_idle(remote_refs, now):
                 return self._idle_report(remote_refs)
-            return self.attempt(remote_refs, now, reuse)
+            repeated = reuse.find_pass(remote_refs, self._new_waiting(remote_refs, now))
+            return repeated or self.attempt(remote_refs, now, reuse)
 
         return retry_lost_races(attempt_unless_idle)
 
     def _new_reuse(self) -> DecisionReuse:
         return DecisionReuse(self.pipeline, self.pass_cache, self.commands, self.urgent_report, self.shown)
+
+    def _new_waiting(self, refs: RemoteRefs, now: datetime) -> WaitingRollouts:
+        others = partial(self.earlier_environments.read_version, refs)
+        return WaitingRollouts(
+            self.report_store,
+            self.pipeline,
+            self.cluster_observer,
+            self.commands,
+            now,
+            self.metrics_observer,
+            others,
+        )
 
     def list_refs(self, before_source: Callable[[Mapping[str, str]], bool] | None = None) -> RemoteRefs:
         """List the refs of both remotes. An idle pass makes no other request.
@@ -258,15 +271,7 @@ class Reconciler:
             self.output, self.source, self.pipeline, self.committer, remote_refs.output_head, self.commands
         )
         decisions = PassDecisions()
-        waiting = WaitingRollouts(
-            self.report_store,
-            self.pipeline,
-            snapshot,
-            self.cluster_observer,
-            self.commands,
-            now,
-            metrics=self.metrics_observer,
-        )
+        waiting = self._new_waiting(remote_refs, now)
         reusable = reuse.find(snapshot, waiting)
         unchanged = {
             str(key): found.fingerprint for key, found in reusable.items() if isinstance(found, AtRest)
@@ -306,7 +311,7 @@ class Reconciler:
         )
         changed_gates += publisher.delete_gate_branches(self._orphaned_gates(snapshot))
         gate_refs = publisher.intended_gate_refs(remote_refs.output_refs)
-        waiting.remember(decisions.unchanged_rollouts(gate_reports), gate_refs)
+        waiting.remember(decisions.unchanged_rollouts(gate_reports), replace(snapshot, gate_refs=gate_refs))
         reports = [*decisions.unplanned_reports, *decisions.reused_reports, *gate_reports]
         pass_report = Report(
             self.pipeline.name,
@@ -330,7 +335,9 @@ class Reconciler:
             source_error=remote_refs.source_error,
             failures=tuple(self.metrics_observer.failures),
         )
-        return publisher.gate_pushes.add_to(pass_report)
+        pass_report = publisher.gate_pushes.add_to(pass_report)
+        reuse.record_pass(snapshot, decisions, waiting, pass_report)
+        return pass_report
 
     def _needs_marker(self, remote_refs: RemoteRefs) -> bool:
         """With a cluster, a lost output is rebuilt. A command does not wait for a further push."""

@@ -6,7 +6,7 @@ object is planned again when a Service or a Deployment changes in its namespace.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 from gitops_rollout.api.settings.settings import Pipeline
@@ -16,6 +16,7 @@ from gitops_rollout.reconcile.decisions import CarriedOver, PassDecisions, list_
 from gitops_rollout.reconcile.pass_cache import PassCache
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot
+from gitops_rollout.reconcile.waiting_pass import remember_pass, repeat_pass
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout, WaitingRollouts
 
 
@@ -41,9 +42,26 @@ class DecisionReuse:
 
     def is_idle(self, refs: RemoteRefs, now: datetime) -> bool:
         """Return whether the refs alone show that every decision of the last pass still holds."""
-        if self.commanded or self.urgent_report is not None:
-            return False
-        return self.cache.can_skip_pass(refs.fingerprint, now)
+        return self._is_routine and self.cache.can_skip_pass(refs.fingerprint, now)
+
+    def find_pass(self, refs: RemoteRefs, waiting: WaitingRollouts) -> Report | None:
+        """Return the report of the last pass, if all workloads still rest or wait as they did then."""
+        heads = (self.cache.source_commit, self.cache.output_commit)
+        if not self._is_routine or heads != (refs.source_commit, refs.output_head):
+            return None
+        report = repeat_pass(waiting, refs)
+        return report and replace(report, skippable_workloads=self.cache.load_workload_fingerprints())
+
+    def record_pass(
+        self, snapshot: Snapshot, decisions: PassDecisions, waiting: WaitingRollouts, report: Report
+    ) -> None:
+        has_planned = decisions.staged or decisions.unplanned_reports
+        if self._is_routine and not (has_planned or snapshot.force_push_warnings):
+            remember_pass(waiting, report, frozenset(key.namespace for key in snapshot.workload_kinds))
+
+    @property
+    def _is_routine(self) -> bool:
+        return not self.commanded and self.urgent_report is None
 
     def find(
         self, snapshot: Snapshot, waiting: WaitingRollouts
@@ -56,7 +74,7 @@ class DecisionReuse:
         # A newer decision replaces an older one.
         return {
             **at_rest,
-            **waiting.find(key for key in snapshot.workload_kinds if key not in at_rest),
+            **waiting.find(snapshot, (key for key in snapshot.workload_kinds if key not in at_rest)),
             **self._find_urgent(snapshot),
             **self._take_unpushed(snapshot),
         }

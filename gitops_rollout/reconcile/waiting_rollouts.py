@@ -31,7 +31,7 @@ from gitops_rollout.reconcile.snapshot import Snapshot
 
 MAX_AGE = timedelta(hours=1)
 """A report is not reused for longer, whatever its plan says."""
-_PREFIX = "waiting-2"
+_PREFIX = "waiting-3"
 """Raise its number with each new condition for reuse, which an older copy of the service would ignore."""
 
 
@@ -70,6 +70,8 @@ class _Entry:
     warnings: tuple[Problem, ...]
     config_maps: tuple[str, ...]
     checks: StepChecks | None = None
+    other_pipelines: str = ""
+    """The version of the pipelines before and beside this one."""
 
     def is_valid_at(self, now: datetime) -> bool:
         return self.planned_at <= now < self.expires_at
@@ -137,21 +139,40 @@ class WaitingRollouts:
 
     store: ReportStore | None
     pipeline: Pipeline
-    snapshot: Snapshot
     observer: ClusterObserver | None
     commanded: Collection[WorkloadKey]
     """The workloads for which this pass carries out a command."""
     now: datetime
+    metrics: MetricsObserver
+    read_other_pipelines: Callable[[], str | None]
+    """Returns the version of the pipelines before and beside this one; None if that is unknown."""
+    reused_inputs: dict[WorkloadKey, str] = field(default_factory=dict)
+    """The fingerprint of the inputs from Git, for each rollout that was found."""
     _reads: dict[WorkloadKey, ReadLog] = field(default_factory=dict)
     """The cluster reads of the workloads that were planned."""
-    metrics: MetricsObserver = field(default_factory=MetricsObserver)
 
-    def find(self, keys: Iterable[WorkloadKey]) -> dict[WorkloadKey, WaitingRollout]:
+    def find(self, snapshot: Snapshot, keys: Iterable[WorkloadKey]) -> dict[WorkloadKey, WaitingRollout]:
         """Return the stored reports of those workloads for which planning again would give the same one."""
         if self.store is None:
             return {}
+        git = _GitInputs(snapshot, self.store.settings_digest)
+        return self.find_if(filter(git.are_reliable, keys), git.are_unchanged)
+
+    def find_if(
+        self, keys: Iterable[WorkloadKey], is_same_in_git: Callable[[WorkloadKey, str, WaitingRollout], bool]
+    ) -> dict[WorkloadKey, WaitingRollout]:
+        """Like `find`, but the caller judges the fingerprint of each rollout's inputs from Git."""
+        if self.store is None:
+            return {}
         stored = {key: entry for key in keys if self._may_reuse(key) and (entry := self.store.load(key))}
-        current = {key: entry for key, entry in stored.items() if self._is_current(key, entry)}
+        others = self.read_other_pipelines() if stored else None
+        current = {
+            key: entry
+            for key, entry in stored.items()
+            if entry.is_valid_at(self.now)
+            and entry.other_pipelines == others
+            and is_same_in_git(key, entry.git_inputs, entry.rollout)
+        }
         if self.observer is not None:
             logs = {key: entry.cluster_reads for key, entry in current.items()}
             current = {key: current[key] for key in self.observer.find_unchanged(logs)}
@@ -162,15 +183,8 @@ class WaitingRollouts:
                 reusable[key] = rollout
         for key in stored.keys() - reusable.keys():
             self.store.discard(key)
+        self.reused_inputs.update((key, stored[key].git_inputs) for key in reusable)
         return reusable
-
-    def _is_current(self, key: WorkloadKey, entry: _Entry) -> bool:
-        """Return whether an entry still holds as far as the time and Git are concerned."""
-        return (
-            entry.is_valid_at(self.now)
-            and entry.git_inputs == self._git_inputs(self.snapshot, entry.rollout)
-            and self.snapshot.own_commits.is_untouched(self.snapshot.output.path(key.namespace, key.name))
-        )
 
     def recording(self, key: WorkloadKey) -> AbstractContextManager[None]:
         """Record the cluster reads that are made while a workload is planned."""
@@ -179,17 +193,16 @@ class WaitingRollouts:
         self._reads[key] = []
         return self.observer.recording(self._reads[key])
 
-    def remember(
-        self, rollouts: Iterable[WaitingRollout], gate_refs: Mapping[str, Mapping[str, str]]
-    ) -> None:
+    def remember(self, rollouts: Iterable[WaitingRollout], after_pass: Snapshot) -> None:
         """Store those of the unchanged `rollouts` whose plans stay valid.
 
-        `gate_refs` are the gate branches as the pass meant to leave them. If a push failed, the next pass
+        `after_pass` has the gate branches as the pass meant to leave them. If a push failed, the next pass
         finds others, and plans again.
         """
         if self.store is None:
             return
-        after_pass = replace(self.snapshot, gate_refs=gate_refs)
+        git = _GitInputs(after_pass, self.store.settings_digest)
+        read_others = cache(self.read_other_pipelines)
         for rollout in rollouts:
             report, seen = rollout.report, rollout.report.seen
             if not rollout.valid_until or not report.state or report.is_skippable or report.problems:
@@ -199,8 +212,10 @@ class WaitingRollouts:
             checks = self.metrics.repeatable.get(report.key)
             if may_be_queued or not self._may_reuse(report.key) or (report.metric_checks and checks is None):
                 continue
+            if not git.are_reliable(report.key) or (others := read_others()) is None:
+                continue
             entry = _Entry(
-                self._git_inputs(after_pass, rollout),
+                git.fingerprint(rollout),
                 [*dict.fromkeys(self._reads.get(report.key, ()))],
                 self.now,
                 min(rollout.valid_until, self.now + MAX_AGE),
@@ -209,25 +224,40 @@ class WaitingRollouts:
                 rollout.warnings,
                 rollout.config_maps,
                 checks,
+                others,
             )
             self.store.save(report.key, entry)
 
     def _may_reuse(self, key: WorkloadKey) -> bool:
         """Return whether the workload has no input besides Git, the cluster, metrics and the time."""
-        has_routers = self.observer is not None and key in self.observer.routers
-        in_trouble = self.snapshot.source.repository_error or self.snapshot.force_push_warnings
-        # A removed workload's plan depends on other workloads, such as its `moved-from` successor.
-        has_spec = key in self.snapshot.source.specs
-        return has_spec and not (key in self.commanded or has_routers or in_trouble or self.pipeline.after)
+        return key not in self.commanded and (self.observer is None or key not in self.observer.routers)
 
-    def _git_inputs(self, snapshot: Snapshot, rollout: WaitingRollout) -> str:
+
+@dataclass(frozen=True)
+class _GitInputs:
+    """The inputs of waiting rollouts from this pipeline's source and output."""
+
+    snapshot: Snapshot
+    settings_digest: str
+
+    def are_reliable(self, key: WorkloadKey) -> bool:
+        source = self.snapshot.source
+        # A removed workload's plan depends on other workloads, such as its `moved-from` successor.
+        return key in source.specs and not (source.repository_error or self.snapshot.force_push_warnings)
+
+    def are_unchanged(self, key: WorkloadKey, stored: str, rollout: WaitingRollout) -> bool:
+        folder = self.snapshot.output.path(key.namespace, key.name)
+        return stored == self.fingerprint(rollout) and self.snapshot.own_commits.is_untouched(folder)
+
+    def fingerprint(self, rollout: WaitingRollout) -> str:
         """Hash a workload's own inputs, and the other objects that its plan and warnings may mention."""
+        snapshot = self.snapshot
         key, state, source = rollout.report.key, rollout.report.state, snapshot.source
         # An object for each revision needs a name that no other workload has, and retires a name that any
         # object may mention.
         has_own_objects = state is not None and (state.graphs or is_parallel(state.strategy))
         return fingerprint(
-            self.store and self.store.settings_digest,
+            self.settings_digest,
             snapshot.fingerprint_of(key),
             snapshot.config_maps.versions_of(key.namespace, rollout.config_maps),
             source.followed_renames.get(f"{key.namespace}/{key.name}"),

@@ -251,6 +251,8 @@ def _poll_once(selected: SelectedPipeline, previous: Report | None) -> Report | 
 
 
 def _is_due(report: Report, now: datetime) -> bool:
-    """Return whether a timer has expired, or an external check may become ready without any commit."""
+    """Return whether a timer has expired, or a rollout may change while this pipeline gets no commit."""
+    if any(workload.polls_pipelines for workload in report.workloads):
+        return True
     states = (check.state for workload in report.workloads for check in workload.external_checks)
     return (report.wake_at is not None and report.wake_at <= now) or CheckState.STARTING in states

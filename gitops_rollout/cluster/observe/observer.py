@@ -314,7 +314,7 @@ class ClusterObserver:
             raise ClusterUnavailable(pods.why)
         return pods
 
-    def _list_unplaced_pods(self) -> Sequence[Object]:
+    def list_unplaced_pods(self) -> Sequence[Object]:
         """List the whole cluster's pods that have no node. A missing permission is no failure."""
         try:
             return () if self._outage else [*map(with_derived_labels, list_unplaced_pods(self.cluster))]

@@ -36,6 +36,10 @@ def id_of(pod: Object) -> PodId:
     return namespace_of(pod), name_of(pod)
 
 
+def list_pending_gpu_pods(cluster: ClusterObserver) -> list[Object]:
+    return [pod for pod in cluster.list_unplaced_pods() if is_active(pod) and accelerators_by_resource(pod)]
+
+
 @dataclass(frozen=True, slots=True)
 class MissingReplica:
     """The GPU pods of one replica that find the nodes full. It serves only if all of them get room."""
@@ -61,9 +65,7 @@ class ManagedPods:
         """The GPU pods without a node, by their workload and the name of their object."""
         kinds = {key.kind: kind for key, kind in self.kinds.items()}
         found: dict[tuple[WorkloadKey, str], list[Object]] = {}
-        for pod in self.cluster._list_unplaced_pods():
-            if not is_active(pod) or not accelerators_by_resource(pod):
-                continue
+        for pod in list_pending_gpu_pods(self.cluster):
             for kind in kinds.values():
                 name = object_name(kind.observed, pod)
                 if key := self._find_workload(kind, namespace_of(pod), name):

@@ -168,6 +168,7 @@ class WorkloadReport(Progress):
             or self.change_summary
             or self.gate_from
             or self.look_again
+            or self.polls_pipelines
             or self.closed
             or self.unproven
         )
@@ -247,15 +248,18 @@ class Report:
     def is_cacheable(self) -> bool:
         """Return whether another pass at the same refs would give the same result, and so can be skipped.
 
-        That is not the case if the result depends on the cluster or on metrics, or if kustomize or helm
-        failed, which may be a temporary fault of this machine. A skipped pass would also hide a blocked
-        workload.
+        That is not the case if the result depends on the cluster, on metrics or on another pipeline, or if
+        kustomize or helm failed, which may be a temporary fault of this machine. A skipped pass would also
+        hide a blocked workload.
         """
         return (
             self.had_nothing_to_push
             and not self.source_error
             and not self.has_blocked_workload
-            and not any(workload.depends_on_cluster or workload.metric_checks for workload in self.workloads)
+            and not any(
+                workload.depends_on_cluster or workload.metric_checks or workload.polls_pipelines
+                for workload in self.workloads
+            )
             and all(
                 problem.code not in ("KUSTOMIZE_FAILED", "HELM_FAILED", "HELM_DIGEST")
                 for problem in self.problems

@@ -4,7 +4,7 @@ Their caches are never locked: pipelines beside each other read each other, and 
 the reading pipeline has too is read from its own clone, and any other from a further clone in its cache.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.errors import RemoteUnavailable, RolloutError
@@ -17,6 +17,7 @@ from gitops_rollout.reconcile.chart_record import with_recorded_charts
 from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord
+from gitops_rollout.reconcile.snapshot import RemoteRefs
 from gitops_rollout.service.pipeline.connections import open_output, open_source, pipeline_cache_folder
 from gitops_rollout.service.pipeline.schemas import PipelineSchemas
 from gitops_rollout.service.pipeline.wiring import PipelineParts
@@ -59,10 +60,38 @@ class RecordReader:
             raise record
         return record
 
+    def read_heads(self, names: Sequence[str], listed: RemoteRefs) -> str | None:
+        """Hash the pipelines' settings and heads. `listed` saves asking again for a shared branch.
+
+        Return None if a pipeline could not be read whole, because that may pass without a commit.
+        """
+        records = self._records.values()
+        if any(isinstance(each, RolloutError) or each.source.partly_unreadable for each in records):
+            return None
+        shared = {id(self.own.source): listed.source_commit, id(self.own.output): listed.output_head}
+
+        def read_head(repository: Repository, branch: str) -> str | None:
+            is_unread = (id(repository), f"refs/heads/{branch}") not in self._heads
+            return (
+                shared[id(repository)]
+                if is_unread and id(repository) in shared
+                else self._fetch(repository, branch)
+            )
+
+        pipelines = [*map(self._find_pipeline, names)]
+        try:
+            sources = [read_head(self._open_source(each), each.source.branch) for each in pipelines]
+            outputs = [read_head(self._open_output(each), each.output.branch) for each in pipelines]
+        except RolloutError:
+            return None
+        return fingerprint(pipelines, sources, outputs)
+
+    def _find_pipeline(self, name: str) -> Pipeline:
+        pipelines = (self.own.pipeline, *self.own.settings.pipelines)
+        return next(pipeline for pipeline in pipelines if pipeline.name == name)
+
     def _read(self, name: str) -> PipelineRecord:
-        own = self.own
-        others = (pipeline for pipeline in own.settings.pipelines if pipeline.name == name)
-        pipeline = own.pipeline if name == own.pipeline.name else next(others)
+        own, pipeline = self.own, self._find_pipeline(name)
         source, output_repository = self._open_source(pipeline), self._open_output(pipeline)
         head = self._fetch(source, pipeline.source.branch)
         if head is None:

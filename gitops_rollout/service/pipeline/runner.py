@@ -570,12 +570,14 @@ class PipelineRunner(OutageWatcher):
     def earlier_environments(self) -> EarlierEnvironments:
         """A new reader of the pipelines in `after`, which reads each of them once."""
         read_status = partial(_read_environment, self.settings)
+        records = RecordReader(self, self._other_clones)
         return EarlierEnvironments(
             self.pipeline.after,
             read_status,
             pipeline=self.pipeline.name,
             after=self.settings.after,
-            read_record=RecordReader(self, self._other_clones).read,
+            read_record=records.read,
+            read_heads=records.read_heads,
         )
 
     def _list_refs(self, before_source: Callable[[Mapping[str, str]], bool] | None = None) -> RemoteRefs:
