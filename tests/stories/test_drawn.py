@@ -30,5 +30,6 @@ def test_a_rollback_behind_a_leaving_candidate_outlasts_an_earlier_commit(seed):
     assert draw_story(seed)[1] == {}
 
 
-def test_a_rollback_after_an_aborted_one_holds_the_commits_between_them():
-    assert draw_story(6021)[1] == {}
+@pytest.mark.parametrize("seed", [6021, 6293])
+def test_a_rollback_after_an_aborted_one_holds_the_commits_between_them(seed):
+    assert draw_story(seed)[1] == {}

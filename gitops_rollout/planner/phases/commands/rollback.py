@@ -187,7 +187,9 @@ def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) ->
     is_decided = state.veto_of(newer) is not None and not state.has_rollout_to_stop
     if newer is not None and newer not in (target.id, *state.stables) and not is_decided:
         builder = vetoes.record(inputs, builder, "rollback", newer, state.stable)
-    is_repeated = target.id in (state.running_or_offered, state.offered, state.held and state.held.revision)
+    # A rollback that follows a stopped one is a new decision.
+    running = state.running_or_offered if state.has_rollout_to_stop else None
+    is_repeated = target.id in (running, state.offered, state.held and state.held.revision)
     if is_repeated and state.veto_of(state.stable) is not None:
         return builder
     return vetoes.record_rollback(inputs, builder, target.id)
