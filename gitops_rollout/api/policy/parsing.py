@@ -26,7 +26,7 @@ from gitops_rollout.api.policy.policy import (
     Proof,
     ReplicasFrom,
 )
-from gitops_rollout.api.policy.steps import step_faults
+from gitops_rollout.api.policy.steps import MAX_STEPS, step_faults
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
@@ -203,6 +203,13 @@ def _validate_spec[Model: PolicySpec](
     return (None, conflicts) if conflicts else (parsed, ())
 
 
+def _step_faults(spec: PolicySpec) -> Iterator[tuple[str, str]]:
+    if len(spec.steps) > MAX_STEPS:
+        yield "", f"{len(spec.steps)} steps, but at most {MAX_STEPS} are allowed; write fewer, larger ones"
+    else:
+        yield from step_faults((step.name, step.replicas) for step in spec.steps)
+
+
 def _explain_misplaced_field(problem: Problem) -> Problem:
     """Improve the message for a RevisionRollout field that was written in a RolloutPolicy."""
     if problem.code == "UNKNOWN_FIELD" and problem.path in WORKLOAD_ONLY_FIELDS:
@@ -213,7 +220,7 @@ def _explain_misplaced_field(problem: Problem) -> Problem:
 
 def _cross_field_faults(spec: PolicySpec) -> Iterator[tuple[str, str]]:
     """Yield (path, message) for each invalid combination of fields."""
-    for path, message in step_faults((step.name, step.replicas) for step in spec.steps):
+    for path, message in _step_faults(spec):
         yield f"steps{path}", message
     if (
         spec.replicas_from is ReplicasFrom.CLUSTER

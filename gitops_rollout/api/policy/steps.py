@@ -45,6 +45,7 @@ def _percentage_name(percentage: int | Decimal) -> str:
     return f"{percentage}pct".replace(".", "-")
 
 
+MAX_STEPS = 100
 STEP_NAME_LIMIT = 20
 RESERVED_STEPS = ("complete", "drained", "delete", "unprotected", "attach", "detach", "replicas")
 """Names of the gates (approval pull requests) that the service opens besides those of the steps."""

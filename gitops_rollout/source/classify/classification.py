@@ -78,6 +78,7 @@ from gitops_rollout.workloads.routes.kthena.schema import model_route_problems
 CACHE_FORMAT = 20
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""
 
+MAX_REPLICAS = 10_000
 _MAX_OBJECT_BYTES = 1536 * 1024
 """etcd's default size limit for one object, in bytes."""
 
@@ -395,6 +396,10 @@ def _classify_workload(
     spec = checked.spec or checked.excusable
     if spec is None:
         return item, b""
+    if (count := max(kind.counts(spec.controls).values(), default=0)) > MAX_REPLICAS:
+        message = f"{count} replicas, but at most {MAX_REPLICAS} are rolled out; split the workload"
+        refused = replace(item, category=ItemCategory.REFUSED)
+        return refused.with_problem(Problem(path="spec", code="RANGE", message=message)), b""
     content = [spec.text, spec.controls]
     body = json.dumps(content, ensure_ascii=False, separators=(",", ":"), allow_nan=False).encode()
     if len(body) > _MAX_OBJECT_BYTES:
