@@ -1,5 +1,6 @@
 """Jobs keep their pace when the wall clock is set, and liveness notices if no pass starts."""
 
+import asyncio
 from datetime import datetime, timedelta
 from types import SimpleNamespace
 
@@ -86,7 +87,7 @@ def test_liveness_fails_while_no_pass_starts(clock, service):
 
     def status_at(seconds):
         clock.passed = seconds
-        return health.answer_livez(None).status_code
+        return asyncio.run(health.answer_livez(None)).status_code
 
     assert [status_at(1.2 * scheduler.MAX_BACKOFF_SECONDS), status_at(601)] == [200, 503]
     jobs.liveness.record_start("one", 601)

@@ -2,6 +2,7 @@
 other pipeline.
 """
 
+import asyncio
 import json
 from copy import replace
 from datetime import UTC, datetime, timedelta
@@ -78,10 +79,10 @@ def test_a_broken_pipeline_is_reported_and_silences_no_other(world, caplog):
 
 def test_a_pipeline_that_hangs_in_its_first_pass_does_not_hold_readiness():
     liveness = Liveness()
-    health = HealthProbes(["hangs", "works"], StatusBoard(), liveness)
-    assert health.answer_readyz(None).status_code == 503
+    health = HealthProbes(["hangs", "works"], StatusBoard(), liveness, may_show_messages=lambda: False)
+    assert asyncio.run(health.answer_readyz(None)).status_code == 503
     liveness.record_end("works", 0.0)
-    assert health.answer_readyz(None).status_code == 200
+    assert asyncio.run(health.answer_readyz(None)).status_code == 200
 
 
 def test_failing_metrics_show_until_they_answer(world, caplog):

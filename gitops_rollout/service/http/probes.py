@@ -39,7 +39,7 @@ class HealthProbes:
     def routes(self) -> list[BaseRoute]:
         return [Route("/livez", self.answer_livez), Route("/readyz", self.answer_readyz)]
 
-    def answer_livez(self, _request: Request) -> Response:
+    async def answer_livez(self, _request: Request) -> Response:
         """Fail if a pass hangs or none starts. A restart would not help with an unreachable remote."""
         now = time.monotonic()
         faults = {
@@ -49,7 +49,7 @@ class HealthProbes:
         lines = [f"{fault}: {', '.join(names)}\n" for fault, names in faults.items() if names]
         return PlainTextResponse("".join(lines) or "ok\n", 503 if lines else 200)
 
-    def answer_readyz(self, request: Request) -> Response:
+    async def answer_readyz(self, request: Request) -> Response:
         """List the state of each pipeline, and answer 503 until at least one has finished a pass.
 
         Waiting for all of them would let one hanging pipeline make the dashboard of the others unreachable.
