@@ -4,6 +4,7 @@ Most messages end with a command that resolves the problem. Text from the cluste
 before it is quoted.
 """
 
+import shlex
 from dataclasses import dataclass
 from shlex import quote
 
@@ -154,9 +155,9 @@ def changed_concurrently(subject: MessageSubject) -> Problem:
 
 def left_behind(subject: MessageSubject, why: str) -> Problem:
     """Report that an object stays in the cluster although its file is gone."""
-    space = f" -n {subject.name.namespace}" if subject.name.namespace else ""
+    namespace = ["-n", subject.name.namespace] if subject.name.namespace else []
     kind = f"{subject.name.kind}.{subject.name.group}" if subject.name.group else subject.name.kind
-    command = f"kubectl delete {kind.lower()} {subject.name.name}{space}"
+    command = shlex.join(["kubectl", "delete", kind.lower(), subject.name.name, *namespace])
     return subject.problem(
         "LEFT_BEHIND",
         f"{subject.name} has left the branch but stays in the cluster: {why}. To remove it: {command}",
