@@ -43,7 +43,7 @@ class Watch(Protocol):
     """A source of change events for one kind of Kubernetes object."""
 
     def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool]:
-        """Yield True for each change of a matching object, and False for each bookmark event."""
+        """Yield True for each change of a matching object, and False for any other event."""
         ...
 
 
@@ -73,6 +73,24 @@ class _FailedPodRecorder:
                 self.store.record(key, state.attempt, pod)
 
 
+@dataclass
+class _Namespaces:
+    """The namespaces in which a workload waits for the cluster. Changes in others start no pass."""
+
+    _waiting: set[WorkloadKey] = field(default_factory=set)
+    _names: set[str] | None = None
+    """None until the first pass has ended."""
+
+    def follow(self, report: Report) -> None:
+        """A report may cover only some of the workloads."""
+        self._waiting -= {each.key for each in report.workloads}
+        self._waiting |= {each.key for each in report.workloads if each.depends_on_cluster}
+        self._names = {key.namespace for key in self._waiting}
+
+    def includes(self, namespace: str) -> bool:
+        return self._names is None or namespace in self._names
+
+
 @dataclass(frozen=True, slots=True)
 class ClusterWatch:
     """Watches the cluster for one pipeline, in its own threads."""
@@ -87,6 +105,7 @@ class ClusterWatch:
     """Set when an object has changed and no pass has been requested for it yet."""
     stopped: Event = field(default_factory=Event)
     recorder: _FailedPodRecorder = field(default_factory=_FailedPodRecorder)
+    namespaces: _Namespaces = field(default_factory=_Namespaces)
 
     def start(self) -> None:
         """Start the threads. They connect only once a workload waits for the cluster."""
@@ -117,6 +136,7 @@ class ClusterWatch:
         if report.idle:
             return
         self.recorder.follow(report)
+        self.namespaces.follow(report)
         if any(workload.depends_on_cluster for workload in report.workloads):
             self.waiting_for_cluster.set()
         else:
@@ -196,8 +216,11 @@ class ClusterWatches:
 
     def _start(self, settings: Settings, pipeline: Pipeline) -> ClusterWatch:
         recorder = _FailedPodRecorder(open_failed_pods(settings, pipeline))
-        connect = partial(open_watch, settings, pipeline, recorder.record)
-        watch = ClusterWatch(pipeline.name, connect, self.request_pass, recorder=recorder)
+        namespaces = _Namespaces()
+        connect = partial(open_watch, settings, pipeline, recorder.record, namespaces.includes)
+        watch = ClusterWatch(
+            pipeline.name, connect, self.request_pass, recorder=recorder, namespaces=namespaces
+        )
         self._by_pipeline[pipeline.name] = pipeline, watch
         watch.start()
         return watch

@@ -36,16 +36,17 @@ class KubernetesWatch:
         folder: Path,
         silence_timeout: int = SILENCE_TIMEOUT_SECONDS,
         on_pod: Callable[[Object], None] | None = None,
+        is_relevant: Callable[[str], bool] = lambda _namespace: True,
     ) -> None:
         """Store the settings without sending a request.
 
         `folder` holds the discovery caches. `on_pod` is called with each version of a watched pod.
         """
-        self._on_pod = on_pod
+        self._on_pod, self._is_relevant = on_pod, is_relevant
         self._settings, self._folder, self._silence_timeout = settings, folder, silence_timeout
 
     def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool]:
-        """Yield True for each change of a kind in any namespace, and False for each bookmark, forever.
+        """Yield True for each change of a kind in a relevant namespace, and False for other events, forever.
 
         `label` is a label selector. Raises ClusterUnavailable, also if the connection goes silent.
         """
@@ -66,7 +67,7 @@ class KubernetesWatch:
                     is_change = event.get("type") != "BOOKMARK"
                     if on_pod is not None and is_change:
                         on_pod(trim_pod(mapping(event.get("object"))))
-                    yield is_change
+                    yield is_change and self._is_relevant(text(at(event, "object", "metadata", "namespace")))
 
     def _newest(self, resource: Any, label: str) -> str:
         """Return the current resourceVersion, from which a watch can start."""

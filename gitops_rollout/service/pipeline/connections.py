@@ -141,7 +141,10 @@ def open_metrics(settings: MetricsSettings | None, timeout: int) -> Iterator[Met
 
 
 def open_watch(
-    settings: Settings, pipeline: Pipeline, on_pod: Callable[[Object], None] | None = None
+    settings: Settings,
+    pipeline: Pipeline,
+    on_pod: Callable[[Object], None],
+    is_relevant: Callable[[str], bool],
 ) -> "KubernetesWatch":
     """Create a watch for changes in the pipeline's cluster. Raises BadSettings if it has no cluster."""
     from gitops_rollout.cluster.client.watch import KubernetesWatch  # noqa: PLC0415
@@ -149,7 +152,10 @@ def open_watch(
     if pipeline.cluster is None:
         raise BadSettings(_NO_CLUSTER)
     return KubernetesWatch(
-        pipeline.cluster, pipeline_cache_folder(settings, pipeline) / "cluster", on_pod=on_pod
+        pipeline.cluster,
+        pipeline_cache_folder(settings, pipeline) / "cluster",
+        on_pod=on_pod,
+        is_relevant=is_relevant,
     )
 
 

@@ -4,6 +4,7 @@ import json
 import secrets
 import threading
 from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 from queue import Queue
 from typing import Any
@@ -94,6 +95,19 @@ def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServ
     watch.update_after_pass(Report("default", "", "", ()))
     assert not watch.waiting_for_cluster.is_set()
     watch.stop()
+
+
+def test_a_change_in_another_namespace_is_no_change(server: ApiServer, tmp_path: Path) -> None:
+    settings = ClusterSettings(context="test", kubeconfig=str(write_kubeconfig(server, tmp_path)))
+    watch = ClusterWatch("default", lambda: None, lambda _: None)
+    for namespace in ("serving", "default"):  # as urgent passes do, each report has only one of them
+        waits = WorkloadReport(WorkloadKey(namespace, "ModelServing", "chat"), depends_on_cluster=True)
+        watch.update_after_pass(Report("default", "", "", (waits,)))
+    assert watch.namespaces.includes("serving")
+    watcher = KubernetesWatch(settings, tmp_path, is_relevant=watch.namespaces.includes)
+    events = [{"type": "ADDED", "object": {"metadata": {"namespace": name}}} for name in ("other", "default")]
+    watcher._events = lambda *_, **__: iter(events)
+    assert list(islice(watcher.changes("v1", "Service"), 2)) == [False, True]
 
 
 def test_a_stopped_watch_leaves_no_thread(tmp_path: Path) -> None:
