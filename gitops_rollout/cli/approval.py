@@ -144,14 +144,16 @@ def _merge_as_service(delivery: Delivery, runner: PipelineRunner, seen: SeenGate
 
 def _find_open_gate(delivery: Delivery, runner: PipelineRunner, seen: SeenGate) -> GateToMerge:
     """Return the gate that can be merged now. Raises Refused if there is none, or it is not `seen`."""
-    workload = find_workload(runner.status(datetime.now(UTC)), delivery.target)
+    workload = find_workload(runner.workload_status(datetime.now(UTC), delivery.target.key), delivery.target)
     hold = workload.hold
     if hold is not None and hold.kind is HoldKind.SYNC and hold.until and seen.step in (None, DRAINED):
         # The wait is short, and a script that approves one gate after another should not fail at it.
         report_progress(f"Waiting for {hold.message}")
         time.sleep(max(0.0, (hold.until - datetime.now(UTC)).total_seconds()))
         delivery.run_pass(runner, {})
-        workload = find_workload(runner.status(datetime.now(UTC)), delivery.target)
+        workload = find_workload(
+            runner.workload_status(datetime.now(UTC), delivery.target.key), delivery.target
+        )
     name, gate = workload_ref(workload.key), workload.gate
     if workload.blocked:
         raise Refused(f"{name} is blocked: {'; '.join(map(str, workload.blocked))}")

@@ -163,8 +163,8 @@ class Reconciler:
     """Runs the probes that are due. Without it, none is started and none is collected."""
     reader: SourceReader | None = None
     """The reader behind `read_source`. Without it, a folder that has lost its last reference is built."""
-    shown: WorkloadKey | None = None
-    """The workload that a dry run is for. Others are skipped only if the report loses no warning by it."""
+    shown: Collection[WorkloadKey] | None = None
+    """The workloads that a dry run is for. Others are skipped only if the report loses no warning by it."""
     outage: Outage | None = None
     """The findings of the passes that could not use the output branch."""
 
@@ -413,7 +413,7 @@ class Reconciler:
             passthrough,
             *inputs,
             unknown_workloads=unknown,
-            lint_cache=self.report_store.cache if self.report_store else None,
+            lint_cache=self.reader.parser.cache if self.reader else None,
         )
         if observer := self.cluster_observer:
             snapshot = replace(snapshot, read_sync_tools=cache(lambda: find_sync_tools(observer)))

@@ -315,7 +315,7 @@ class Snapshot:
         return (*self.source.warnings, *self.desired_state.warnings, *self.force_push_warnings, *self._lint())
 
     def _lint(self) -> list[Problem]:
-        """Lint the source, unless the last pass had the same. It takes long if each workload has a policy."""
+        """Lint the source, unless the result is cached. It takes long if each workload has a policy."""
         source = self.source
         pipeline = self.desired_state.pipeline
         if self.lint_cache is None:
@@ -323,14 +323,12 @@ class Snapshot:
         # A failed build or a dropped folder changes the documents of a commit.
         documents = (self.specs_digest, source.problems, sorted(self.passthrough.dropped_folders or ()))
         inputs = (__version__, pipeline, source.commit, self._shared_fingerprint, documents)
-        version = fingerprint(inputs).encode()
-        stored_version, _, stored = (self.lint_cache.get("lint") or b"").partition(b" ")
-        adapter = TypeAdapter(list[Problem])
-        if stored_version == version:
+        key, adapter = f"lint/{fingerprint(inputs)}", TypeAdapter(list[Problem])
+        if stored := self.lint_cache.get(key):
             return adapter.validate_json(stored)
         warnings = lint_source(source, pipeline)
         with suppress(ValueError):  # a file name that is not Unicode
-            self.lint_cache.put("lint", b" ".join((version, adapter.dump_json(warnings))))
+            self.lint_cache.put(key, adapter.dump_json(warnings))
         return warnings
 
     @cached_property

@@ -57,7 +57,7 @@ def list_checks(aim: SelectedWorkload, form: FormatOption = OutputFormat.TEXT) -
     where = aim.selected_pipeline
     with open_for_reading(where) as runner, console.spinner("Reading both repositories"):
         checks = StatusFormatter(Tense.IS).external_checks(
-            find_workload(runner.status(datetime.now(UTC)), aim)
+            find_workload(runner.workload_status(datetime.now(UTC), aim.key), aim)
         )
     if form is OutputFormat.JSON:
         console.show_json([external_check_json(external_check) for external_check in checks])

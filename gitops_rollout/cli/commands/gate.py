@@ -47,7 +47,7 @@ def list_gates(
 ) -> None:
     """List the open gates and the step that each one proposes."""
     with open_for_reading(where) as runner, console.spinner("Reading both repositories"):
-        report = complete_commands(runner.status(datetime.now(UTC)), where.cli_options)
+        report = complete_commands(runner.workload_status(datetime.now(UTC)), where.cli_options)
         groups = runner.gate_groups.mergeable_groups() if where.pipeline.gate_group else ()
     gated = [workload for workload in report.workloads if workload.gate is not None and workload.gate_branch]
     formatter = where.formatter(Tense.IS).for_report(report)

@@ -210,15 +210,15 @@ def _print_status(
         show_pipeline_error(name, error)
 
 
-def poll_reports(where: SelectedPipeline, end: float) -> Iterator[Report]:
-    """Yield the current status, and again whenever a repository changes or something becomes due.
+def poll_reports(aim: SelectedWorkload, end: float) -> Iterator[Report]:
+    """Yield a workload's current status, and again whenever a repository changes or something becomes due.
 
     Polling stops at `end`, a `time.monotonic` value.
     """
     previous: Report | None = None
     while True:
         with console.spinner("Waiting"):
-            while (report := _poll_once(where, previous)) is None and _sleep_before(end):
+            while (report := _poll_once(aim, previous)) is None and _sleep_before(end):
                 pass
         if report is None:
             return
@@ -236,15 +236,15 @@ def _sleep_before(end: float) -> bool:
     return True
 
 
-def _poll_once(selected: SelectedPipeline, previous: Report | None) -> Report | None:
+def _poll_once(aim: SelectedWorkload, previous: Report | None) -> Report | None:
     """Return a new report, or None if nothing has changed since `previous` or a transient error occurred."""
     now = datetime.now(UTC)
     known = None if previous is None or _is_due(previous, now) else previous.refs_fingerprint
     try:
-        with open_for_reading(selected) as runner:
+        with open_for_reading(aim.selected_pipeline) as runner:
             if known is not None and runner.refs_fingerprint() == known:
                 return None
-            return runner.with_sync_status(runner.status(now))
+            return runner.with_sync_status(runner.workload_status(now, aim.key))
     except Transient as error:
         console.show_warning(f"{error}; trying again")
         return None

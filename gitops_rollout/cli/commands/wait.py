@@ -55,7 +55,7 @@ def wait(aim: SelectedWorkload, goal: GoalOption = WaitGoal.STABLE, timeout: Tim
       gitops-rollout wait chat --for stable --timeout 30m
     """
     waiting, shown = "", None
-    for report in poll_reports(aim.selected_pipeline, time.monotonic() + timeout_seconds(timeout)):
+    for report in poll_reports(aim, time.monotonic() + timeout_seconds(timeout)):
         workload = find_workload(report, aim)
         formatter = aim.selected_pipeline.formatter(Tense.IS).for_report(report)
         view = formatter.view(workload)

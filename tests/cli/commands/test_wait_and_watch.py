@@ -6,10 +6,11 @@ from itertools import islice
 import pytest
 
 from gitops_rollout.cli.commands import status
-from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.reconcile.report.pass_report import Report
 from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import serving
+from tests.reconcile.support.world import key
 from tests.service.dashboard_server import team_settings
 
 pytestmark = pytest.mark.slow
@@ -44,7 +45,8 @@ def test_wait_succeeds_for_an_open_gate_and_fails_after_a_decline(stable: Team) 
 def test_watch_reports_again_after_a_source_commit(stable: Team) -> None:
     config = team_settings(stable)
     reports: list[Report] = []
-    for report in islice(status.poll_reports(SelectedPipeline(config, config.pipelines[0]), math.inf), 2):
+    aim = SelectedWorkload(SelectedPipeline(config, config.pipelines[0]), key())
+    for report in islice(status.poll_reports(aim, math.inf), 2):
         reports.append(report)
         stable.commit({"chat.yaml": serving(image="engine:2", policy="steps")})
     assert [report.workloads[0].change_summary != "" for report in reports] == [False, True]
