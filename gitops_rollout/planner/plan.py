@@ -408,6 +408,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         deletes_folder=(removing and inputs.desired.presence is Presence.ABSENT) or is_released,
         look_again=inputs.now if inputs.desired.is_released else gate_timing.replan_at,
         passes_at=gate_timing.passes_at,
+        polls_pipelines=gate_timing.polls_pipelines,
         closed=gate_timing.blocked_by,
         hold=gate_timing.hold,
         deferred_hold=gate_timing.deferred_hold,

@@ -10,10 +10,9 @@ covers both leaving the candidate (nothing is offered) and offering a revision t
 queue is ordered by `since.changed`, the time of the service's last commit for the workload.
 """
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
-from itertools import starmap
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import namespace_of
@@ -21,7 +20,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.state.gate import targets_former_stable
-from gitops_rollout.reconcile.guards.contender import Contender
+from gitops_rollout.reconcile.guards.contender import Contender, GpuDemand
 from gitops_rollout.reconcile.guards.managed_pods import ManagedPods, list_pending_gpu_pods
 from gitops_rollout.reconcile.guards.neighbours import may_make_room
 from gitops_rollout.reconcile.guards.turns import assign_turns, find_demands, find_slot_hold
@@ -124,21 +123,28 @@ def _take_turns(  # noqa: PLR0913
             yield contender.key, decide(contender.key, hold) if hold else unheld
 
 
-def are_independent(
-    rollouts: Mapping[WorkloadKey, WaitingRollout],
+def may_give_way(
+    rollouts: Iterable[tuple[WaitingRollout, frozenset[GpuDemand]]],
     namespaces: Collection[str],
     cluster: ClusterObserver | None,
+    now: datetime,
 ) -> bool:
-    """Return whether it is certain that none of these rollouts has to give way.
+    """Return False if it is certain that none of these waiting rollouts gets a hold.
 
     `namespaces` are those of all workloads, any of which may lack GPUs.
     """
-    contenders = [*filter(None, starmap(_as_contender, rollouts.items()))]
-    if any(contender.needs_turn or contender.room.blocked for contender in contenders):
-        return False
-    if cluster is None or not any(map(may_make_room, contenders)):
+    contenders = [
+        replace(contender, demands=demands)
+        for rollout, demands in rollouts
+        if (contender := _as_contender(rollout.report.key, rollout))
+    ]
+    if assign_turns(contenders, now) or any(
+        each.room.blocked or find_slot_hold(each, now) for each in contenders
+    ):
         return True
-    return not any(namespace_of(pod) in namespaces for pod in list_pending_gpu_pods(cluster))
+    if cluster is None or not any(each.waits or may_make_room(each) for each in contenders):
+        return False
+    return any(namespace_of(pod) in namespaces for pod in list_pending_gpu_pods(cluster))
 
 
 def _as_contender(

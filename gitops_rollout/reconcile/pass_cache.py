@@ -47,6 +47,8 @@ class PassCache:
     """The source commit that was processed last."""
     output_commit: str = ""
     """The last seen head of the output branch, used to detect that the branch was rewound."""
+    may_have_candidate: bool = True
+    """False if `output_commit` has no rollout that could have to stop."""
 
     @property
     def with_commits_only(self) -> PassCache:
@@ -88,6 +90,7 @@ class _StoredPass:
     refused: bool
     source: str
     output: str
+    may_have_candidate: bool = True
 
 
 @dataclass(frozen=True)
@@ -102,8 +105,19 @@ def read_pass_cache(path: Path, settings_digest: str) -> PassCache:
     if stored is None or stored.settings != settings_digest:
         return PassCache()
     load_fingerprints = partial(_read_workload_fingerprints, path, settings_digest)
-    commits = (commit if _COMMIT_ID.fullmatch(commit) else "" for commit in (stored.source, stored.output))
-    return PassCache(stored.heads, stored.since, stored.wake, stored.refused, load_fingerprints, *commits)
+    source, output = (
+        commit if _COMMIT_ID.fullmatch(commit) else "" for commit in (stored.source, stored.output)
+    )
+    return PassCache(
+        stored.heads,
+        stored.since,
+        stored.wake,
+        stored.refused,
+        load_fingerprints,
+        source,
+        output,
+        stored.may_have_candidate,
+    )
 
 
 def _fingerprints_file(path: Path) -> CacheFile[_StoredFingerprints]:
@@ -124,5 +138,8 @@ def write_pass_cache(
     if not fingerprints_file.save(_StoredFingerprints(settings_digest, dict(workload_fingerprints))):
         fingerprints_file.save(None)
     times, commits = (cache.written_at, cache.wake_at), (cache.source_commit, cache.output_commit)
-    if not file.save(_StoredPass(settings_digest, cache.refs_fingerprint, *times, cache.refused, *commits)):
+    stored = _StoredPass(
+        settings_digest, cache.refs_fingerprint, *times, cache.refused, *commits, cache.may_have_candidate
+    )
+    if not file.save(stored):
         file.save(None)

@@ -35,7 +35,7 @@ class DecisionReuse:
     cache: PassCache
     commanded: Collection[WorkloadKey]
     urgent_report: Report | None
-    shown: WorkloadKey | None
+    shown: Collection[WorkloadKey] | None
     last_snapshot: Snapshot | None = None
     """The inputs of the last attempt that got as far as its push."""
     _last_decisions: PassDecisions = field(default_factory=PassDecisions)
@@ -57,7 +57,7 @@ class DecisionReuse:
     ) -> None:
         has_planned = decisions.staged or decisions.unplanned_reports
         if self._is_routine and not (has_planned or snapshot.force_push_warnings):
-            remember_pass(waiting, report, frozenset(key.namespace for key in snapshot.workload_kinds))
+            remember_pass(waiting, snapshot, report)
 
     @property
     def _is_routine(self) -> bool:
@@ -104,7 +104,7 @@ class DecisionReuse:
         if self.shown is None:
             return False
         # An unknown name is answered with the similar ones.
-        if key == self.shown or self.shown not in snapshot.workload_kinds:
+        if key in self.shown or any(shown not in snapshot.workload_kinds for shown in self.shown):
             return True
         return bool(snapshot.gates_of(key) or snapshot.desired_state.policy_warnings(key))
 

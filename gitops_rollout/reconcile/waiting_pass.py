@@ -12,20 +12,28 @@ from pydantic import TypeAdapter
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.reconcile.concurrency import are_independent
+from gitops_rollout.reconcile.concurrency import may_give_way
+from gitops_rollout.reconcile.guards.contender import GpuDemand
+from gitops_rollout.reconcile.guards.turns import find_demands
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.reconcile.report.pass_report import Report
-from gitops_rollout.reconcile.snapshot import RemoteRefs
+from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollouts
 
 _KEY = "waiting-pass"
 
 
 @dataclass(frozen=True)
+class _Rollout:
+    key: WorkloadKey
+    git_inputs: str
+    demands: frozenset[GpuDemand]
+
+
+@dataclass(frozen=True)
 class _WaitingPass:
     inputs: str
-    rollouts: tuple[tuple[WorkloadKey, str], ...]
-    """Each waiting rollout, with the fingerprint of its inputs from Git."""
+    rollouts: tuple[_Rollout, ...]
     namespaces: frozenset[str]
     """The namespaces of all workloads."""
     problems: tuple[Problem, ...]
@@ -37,13 +45,17 @@ def _adapter() -> TypeAdapter[_WaitingPass]:
     return TypeAdapter(_WaitingPass)
 
 
-def remember_pass(waiting: WaitingRollouts, report: Report, namespaces: frozenset[str]) -> None:
+def remember_pass(waiting: WaitingRollouts, snapshot: Snapshot, report: Report) -> None:
     """Store the report of a pass that planned no workload, unless the next one may find more to do."""
     store = waiting.store
     depends_only_on_rollouts = report.refs_fingerprint and replace(report, workloads=()).is_cacheable
     if store is None or not (report.workloads and depends_only_on_rollouts):
         return
-    rollouts = tuple((each.key, waiting.reused_inputs.get(each.key, "")) for each in report.workloads)
+    rollouts = tuple(
+        _Rollout(key, waiting.reused_inputs.get(key, ""), find_demands(snapshot.source.specs.get(key)))
+        for key in (workload.key for workload in report.workloads)
+    )
+    namespaces = frozenset(key.namespace for key in snapshot.workload_kinds)
     inputs = fingerprint(store.settings_digest, report.refs_fingerprint)
     stored = _WaitingPass(inputs, rollouts, namespaces, report.problems, report.warnings)
     with suppress(ValueError):  # a file name that is not Unicode
@@ -61,9 +73,10 @@ def repeat_pass(waiting: WaitingRollouts, refs: RemoteRefs) -> Report | None:
         return None
     if stored.inputs != fingerprint(store.settings_digest, refs.fingerprint):
         return None
-    inputs = dict(stored.rollouts)
+    inputs = {each.key: each.git_inputs for each in stored.rollouts}
     rollouts = waiting.find_if(inputs, lambda key, git_inputs, _: git_inputs == inputs[key])
-    if len(rollouts) < len(inputs) or not are_independent(rollouts, stored.namespaces, waiting.observer):
+    rivals = ((rollouts[each.key], each.demands) for each in stored.rollouts)
+    if len(rollouts) < len(inputs) or may_give_way(rivals, stored.namespaces, waiting.observer, waiting.now):
         store.cache.put(_KEY, b"")
         return None
     return Report(

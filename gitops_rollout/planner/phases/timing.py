@@ -49,7 +49,7 @@ from gitops_rollout.workloads.protocol import Kind
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 _WAKING_WAIT = timedelta(minutes=10)
 """How long a woken workload stays without pods for a person's merge."""
-_POLLED_HOLDS = (HoldKind.STABLE_NEEDED, HoldKind.ENVIRONMENT, HoldKind.ROOM)
+_POLLED_HOLDS = (HoldKind.STABLE_NEEDED, HoldKind.ROOM)
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +70,8 @@ class GateTiming:
     """The hold that applies once the round is finished."""
     passes_at: datetime | None = None
     """When a deadline passes the gate without a merge."""
+    polls_pipelines: bool = False
+    """Whether another pipeline holds the gate."""
 
     @property
     def may_open(self) -> bool:
@@ -123,17 +125,17 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         waking_deadline(inputs.kind, builder.state, gate),
         hold.until if hold and hold.kind is HoldKind.CAPACITY else None,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
-        # Keep polling: an earlier environment can finish, or a fix arrive, without a change of the inputs.
+        # Keep polling: room can become free, or a fix arrive, without a change of the inputs.
         inputs.now if any(hold and hold.kind in _POLLED_HOLDS for hold in holds) else None,
     )
 
     waits_since = None if hold else soak_end
     if calendar_block is not None:
         waits_since = calendar_block.since
-    still_ahead = opens_at is not None and opens_at > inputs.now
-    opens_at = opens_at if still_ahead else None
+    opens_at = opens_at if opens_at is not None and opens_at > inputs.now else None
     deferred = None if hold else deferred
-    return GateTiming(opens_at, str(hold or ""), replan_at, waits_since, hold, deferred, passes_at)
+    polls = any(each and each.kind is HoldKind.ENVIRONMENT for each in holds)
+    return GateTiming(opens_at, str(hold or ""), replan_at, waits_since, hold, deferred, passes_at, polls)
 
 
 def _earliest(*times: datetime | None) -> datetime | None:

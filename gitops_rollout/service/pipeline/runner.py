@@ -207,7 +207,8 @@ class PipelineRunner(OutageWatcher):
     ) -> bool:
         """Begin a pass with its stops, and append their reports to `stops`. Return whether there are any."""
         cache = self._read_pass_cache()
-        if refs.get(self._output_ref) == cache.output_commit and cache.is_quiet_at(now):
+        is_same_output = refs.get(self._output_ref) == cache.output_commit
+        if is_same_output and (cache.is_quiet_at(now) or not cache.may_have_candidate):
             return False
         urgent = self._prepare_urgent_pass({}, cache, metrics, None)
         # The full pass meets the same refusal, and still applies what users have merged.
@@ -461,11 +462,11 @@ class PipelineRunner(OutageWatcher):
         """Report like `preview`, but name only the gates that are open now."""
         return self._with_open_gates(self.preview(now))
 
-    def workload_status(self, now: datetime, key: WorkloadKey) -> Report:
-        """Report like `status`, but without the other workloads that are unchanged and at rest."""
+    def workload_status(self, now: datetime, *keys: WorkloadKey) -> Report:
+        """Report like `status`, but without the other workloads that are unchanged and have no gate."""
         cache = self._refresh_schemas_and_cache(self._read_pass_cache(), {})
         cache = replace(cache.with_commits_only, load_workload_fingerprints=cache.load_workload_fingerprints)
-        report = replace(self._dry_run(cache), shown=key).reconcile(now)
+        report = replace(self._dry_run(cache), shown=keys).reconcile(now)
         return self._with_open_gates(self._with_settings_problems(report))
 
     def standby_status(self, now: datetime) -> Report:
@@ -624,6 +625,7 @@ class PipelineRunner(OutageWatcher):
             report.refused,
             source_commit=source,
             output_commit=report.output_commit or "",
+            may_have_candidate=has_candidate or any(each.state is None for each in report.workloads),
         )
         write_pass_cache(self.pass_cache_file, self.settings_fingerprint, cache, report.skippable_workloads)
 

@@ -1,6 +1,6 @@
 """A rollout that waits at a gate is not planned again, and yet every pass equals one without a cache."""
 
-from copy import deepcopy
+from copy import deepcopy, replace
 from datetime import timedelta
 from threading import Barrier
 from types import SimpleNamespace
@@ -11,6 +11,7 @@ from hypothesis import Phase, given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.errors import MetricsUnavailable, Refused
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.cluster.client.batching import MAX_SINGLE_REQUESTS
 from gitops_rollout.cluster.observe.observer import ClusterObserver
@@ -111,6 +112,41 @@ def test_waiting_rollouts_are_reported_without_being_planned(waiting):
     report, planned = poll(waiting)
     assert planned == set()
     assert [status_of(workload).reason for workload in report.workloads] == ["WaitingForGate"] * 2
+
+
+def reads_source(world):
+    with patch.object(
+        Reconciler, "read_snapshot", autospec=True, side_effect=Reconciler.read_snapshot
+    ) as spy:
+        world.poll()
+    return spy.called
+
+
+def test_a_pass_that_only_waits_reads_neither_repository(waiting):
+    waiting.poll()
+    assert not reads_source(waiting)
+    assert chat_of(poll(waiting)[0]).gate_branch
+    waiting.later(hours=1)
+    assert reads_source(waiting)
+
+
+def test_a_rollout_waits_for_another_output_branch_without_reading_it(tmp_path):
+    staging = World(tmp_path)
+    production = staging.beside("production", "production")
+    production.configure(after=("test",))
+    production.settings = replace(production.settings, pipelines=(staging.pipeline, production.pipeline))
+    for image in ("engine:1", "engine:2"):
+        staging.commit({"specs/chat.yaml": serving(image=image)})
+        staging.poll()
+        production.poll()
+    production.poll()
+    production.poll()
+    assert not reads_source(production)
+    assert chat_of(poll(production)[0]).hold.kind is HoldKind.ENVIRONMENT
+    while staging.gates():
+        staging.merge()
+        staging.settle()
+    assert chat_of(production.poll()).gate_branch
 
 
 @pytest.mark.parametrize("change", CHANGES_OF_CHAT)
