@@ -11,7 +11,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import Enum, StrEnum
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
@@ -30,6 +30,13 @@ _MAX_STEM_LENGTH = 200
 
 ReadableKeys = frozenset[str] | None
 """The keys of a ConfigMap that pods can read; None for all."""
+
+
+class ConfigMapMode(StrEnum):
+    """Whether the ConfigMaps that a workload's pods use are part of its revision."""
+
+    VERSIONED = "Versioned"
+    UNVERSIONED = "Unversioned"
 
 
 @dataclass(frozen=True, slots=True)

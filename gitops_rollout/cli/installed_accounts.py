@@ -11,7 +11,7 @@ from pathlib import Path
 from gitops_rollout.api.settings.installed import NAMESPACE
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.cli.commands.adopt import kubectl_for, open_editor
+from gitops_rollout.cli.handlers.adopt import kubectl_for, open_editor
 from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
 from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.setup.deploy.plan import PLAN_FILE, parse_plan

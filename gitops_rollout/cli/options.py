@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from enum import StrEnum
 from os.path import expanduser
 from pathlib import Path
@@ -9,9 +10,9 @@ from typing import Annotated, Any
 
 import typer
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.controllers import LATEST_KTHENA, Dynamo, Kthena
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.spelling.choices import parse_choice
 
 PIPELINE_PANEL = "Pipeline"
@@ -192,6 +193,9 @@ ConfigMapsOption = Annotated[
         rich_help_panel=SPECS_PANEL,
     ),
 ]
+Verbose = Annotated[
+    bool, typer.Option("--verbose", "-v", help="Show each workload in full, with its changed fields")
+]
 Reason = Annotated[
     str, typer.Option("--reason", metavar="TEXT", help="Reason to record in the commit message")
 ]
@@ -215,3 +219,22 @@ SeenRevision = Annotated[
         "--revision", parser=str.lower, metavar="REVISION", help="Refuse if another revision is next by now"
     ),
 ]
+
+
+@dataclass(frozen=True, slots=True)
+class PipelineOptions:
+    """The command-line options that select a pipeline."""
+
+    config: Config = None
+    pipeline: PipelineName = None
+    source: Source = None
+    source_branch: SourceBranch = "main"
+    path: Paths = None
+    output: OutputUrl = None
+    output_branch: OutputBranch = "main"
+    cache: Cache = None
+    kthena: KthenaOption = None
+    dynamo: DynamoOption = None
+    token_file: TokenFile = None
+    config_maps: ConfigMapsOption = None
+    dynamo_version: DynamoVersionOption = None

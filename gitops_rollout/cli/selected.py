@@ -3,10 +3,9 @@
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from gitops_rollout.api.settings.settings import Pipeline, Settings
-from gitops_rollout.api.workload import WorkloadKey
-
 if TYPE_CHECKING:
+    from gitops_rollout.api.settings.settings import Pipeline, Settings
+    from gitops_rollout.api.workload import WorkloadKey
     from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
     from gitops_rollout.reconcile.report.workload_status import Tense
 

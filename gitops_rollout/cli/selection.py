@@ -1,9 +1,7 @@
-"""Select the pipeline and the workload that a command acts on.
+"""Select the pipelines that a command acts on, and parse the options that describe them.
 
 A pipeline is one pair of source and output repositories. It comes from a settings file, or from `--source`
-and `--output`. The decorators `with_pipeline`, `for_each_pipeline` and `with_workload` add the selecting
-options to a command's signature, where Typer finds them, and pass the command a `SelectedPipeline` or
-`SelectedWorkload` as its first argument.
+and `--output`.
 """
 
 import copy
@@ -12,8 +10,7 @@ import shlex
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
-from inspect import Parameter, Signature, signature
+from dataclasses import replace
 from os.path import expanduser
 from pathlib import Path
 
@@ -27,98 +24,20 @@ from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import (
-    Cache,
-    Config,
-    ConfigMapsOption,
-    DynamoOption,
-    DynamoVersionOption,
-    KthenaOption,
-    Namespace,
-    OutputBranch,
-    OutputFormat,
-    OutputUrl,
-    Paths,
-    PipelineName,
-    Source,
-    SourceBranch,
-    TokenFile,
-    Workload,
+    PipelineOptions,
     parsing_option,
 )
 from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
-from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
+from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
 from gitops_rollout.service.pipeline.settings_file import load_settings, select_pipeline
-
-
-@dataclass(frozen=True, slots=True)
-class PipelineOptions:
-    """The command-line options that select a pipeline."""
-
-    config: Config = None
-    pipeline: PipelineName = None
-    source: Source = None
-    source_branch: SourceBranch = "main"
-    path: Paths = None
-    output: OutputUrl = None
-    output_branch: OutputBranch = "main"
-    cache: Cache = None
-    kthena: KthenaOption = None
-    dynamo: DynamoOption = None
-    token_file: TokenFile = None
-    config_maps: ConfigMapsOption = None
-    dynamo_version: DynamoVersionOption = None
-
-
-def with_all_pipelines(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options that select pipelines to a command, and pass it the list of `SelectedPipeline` first.
-
-    The options belong to the command, not to the root group, so they follow its name: `gitops-rollout once
-    --source … --output …`. If the command declares an option of the same name, its own wins. Typer does not
-    see the command's first parameter.
-    """
-    own = list(signature(command).parameters.values())[1:]
-    shared = dict(signature(PipelineOptions).parameters)
-    for parameter in own:
-        shared.pop(parameter.name, None)
-
-    @functools.wraps(command)
-    def run(**arguments: object) -> None:
-        options = PipelineOptions(**{name: arguments.pop(name) for name in shared})  # type: ignore[arg-type]
-        command(select_pipelines(options), **arguments)
-
-    return _declare_keywords(run, (*own, *shared.values()))
-
-
-def with_pipeline(command: Callable[..., None]) -> Callable[..., None]:
-    """Like `with_all_pipelines`, but pass one `SelectedPipeline`, and fail if the options select several."""
-
-    @functools.wraps(command)
-    def run(selections: Sequence[SelectedPipeline], **arguments: object) -> None:
-        if len(selections) > 1:
-            raise _ambiguous_pipeline_error([selected.pipeline for selected in selections])
-        with _completing_commands(selections[0].cli_options):
-            command(selections[0], **arguments)
-
-    return with_all_pipelines(run)
-
-
-def for_each_pipeline(command: Callable[..., None]) -> Callable[..., None]:
-    """Like `with_pipeline`, but run the command once per pipeline if the options do not select one."""
-
-    @functools.wraps(command)
-    def run(selections: Sequence[SelectedPipeline], **arguments: object) -> None:
-        as_json = arguments.get("form") is OutputFormat.JSON
-        run_in_each(selections, lambda selected: command(selected, **arguments), as_json=as_json)
-
-    return with_all_pipelines(run)
 
 
 def run_in_each(
     selections: Sequence[SelectedPipeline], command: Callable[[SelectedPipeline], None], *, as_json: bool
 ) -> None:
     def run_in(selected: SelectedPipeline) -> None:
-        with _completing_commands(selected.cli_options):
+        with completing_commands(selected.cli_options):
             command(selected)
 
     if len(selections) == 1:
@@ -126,55 +45,6 @@ def run_in_each(
     else:
         runs = {selected.pipeline.name: functools.partial(run_in, selected) for selected in selections}
         run_for_each_pipeline(runs, as_json=as_json)
-
-
-def with_workload(command: Callable[..., None]) -> Callable[..., None]:
-    """Like `with_pipeline`, but also add a workload's name, and pass the `SelectedWorkload` that has it."""
-
-    def run(
-        selections: Sequence[SelectedPipeline],
-        workload: Workload,
-        namespace: Namespace = None,
-        **arguments: object,
-    ) -> None:
-        # Imported lazily: commands that only read files do not load the planner.
-        from gitops_rollout.cli.pipeline_search import find_one  # noqa: PLC0415
-
-        target: SelectedWorkload = find_one(selections, workload, namespace)
-        with _completing_commands(target.selected_pipeline.cli_options):
-            command(target, **arguments)
-
-    # The first three parameters of `run` (pipelines, workload, namespace) replace the command's first.
-    selectors = list(signature(run).parameters.values())[:3]
-    own = list(signature(command).parameters.values())[1:]
-    functools.update_wrapper(run, command)
-    return with_all_pipelines(_declare_keywords(run, (*selectors, *own)))
-
-
-def with_options(options: type) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """Expose the fields of a dataclass as options, and pass an instance as the command's last argument."""
-
-    def decorate(command: Callable[..., None]) -> Callable[..., None]:
-        *leading, _ = signature(command).parameters.values()
-
-        @functools.wraps(command)
-        def run(*arguments: object, **fields: object) -> None:
-            command(*arguments[: len(leading)], options(*arguments[len(leading) :], **fields))
-
-        return _declare(run, [*leading, *signature(options).parameters.values()])
-
-    return decorate
-
-
-def _declare(run: Callable[..., None], parameters: Sequence[Parameter]) -> Callable[..., None]:
-    """Set the signature from which Typer reads a command's parameters."""
-    vars(run)["__signature__"] = Signature(parameters)
-    run.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
-    return run
-
-
-def _declare_keywords(run: Callable[..., None], parameters: Iterable[Parameter]) -> Callable[..., None]:
-    return _declare(run, [parameter.replace(kind=parameter.KEYWORD_ONLY) for parameter in parameters])
 
 
 def select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
@@ -187,7 +57,7 @@ def select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
     token = user_token(options.token_file)
     if token is not None:
         if len(set(map(token_host, pipelines))) > 1:
-            raise _ambiguous_pipeline_error(pipelines)  # a token is valid for one host only
+            raise ambiguous_pipeline_error(pipelines)  # a token is valid for one host only
         warn_of_missing_ca_files(pipelines)
         settings = with_user_token(settings, pipelines[0], token)
     if options.cache is not None:
@@ -217,7 +87,7 @@ def select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
     return selections
 
 
-def _ambiguous_pipeline_error(pipelines: Sequence[Pipeline]) -> BadSettings:
+def ambiguous_pipeline_error(pipelines: Sequence[Pipeline]) -> BadSettings:
     """Build the error that asks for `--pipeline`, with one ready-made command line per pipeline."""
     error = BadSettings(f"--pipeline: name one of {', '.join(pipeline.name for pipeline in pipelines)}")
     for pipeline in pipelines:
@@ -226,7 +96,7 @@ def _ambiguous_pipeline_error(pipelines: Sequence[Pipeline]) -> BadSettings:
 
 
 @contextmanager
-def _completing_commands(options: str) -> Iterator[None]:
+def completing_commands(options: str) -> Iterator[None]:
     """Add the pipeline's options to the commands that an error suggests."""
     try:
         yield

@@ -7,7 +7,8 @@ voids no gate. Earlier releases wrote no trailer for their default, so a commit 
 
 import copy
 
-from gitops_rollout.api.settings.settings import ConfigMapMode, Pipeline
+from gitops_rollout.api.config_maps import ConfigMapMode
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.output.commit_message import SOURCE_TRAILER
 from gitops_rollout.output.listing import Output
 

@@ -2,15 +2,19 @@
 it needs.
 """
 
+import inspect
+import pkgutil
 import re
 import subprocess
 import sys
 from graphlib import TopologicalSorter
+from importlib import import_module
 from pathlib import Path
 
 import grimp
 import pytest
 
+from gitops_rollout.cli import commands
 from gitops_rollout.cli.app import COMMANDS, CommandEntry
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.infra.ports import Entry
@@ -59,6 +63,28 @@ def test_the_help_imports_no_command() -> None:
     modules = imported_modules("--help")
     assert "gitops_rollout.cli.help_page" in modules
     assert modules & (COMMAND_MODULES | HEAVY - {"rich.table"}) == set()
+
+
+def test_the_help_of_commands_imports_no_handler_and_no_large_library() -> None:
+    """Typer itself loads pydantic."""
+    script = "from gitops_rollout.cli.app import COMMANDS; [each.real_command for each in COMMANDS]"
+    script += "; import sys; print(*sys.modules)"
+    modules = subprocess.run(
+        [sys.executable, "-c", script], check=True, capture_output=True, text=True
+    ).stdout.split()
+    assert {*modules} & (
+        HEAVY - {"gitops_rollout.preview.simulate", "pydantic"} | {"gitops_rollout.cli.handlers"}
+    ) == set()
+
+
+@pytest.mark.parametrize("name", [module.name for module in pkgutil.iter_modules(commands.__path__)])
+def test_each_handler_takes_the_parameters_of_its_command(name: str) -> None:
+    module = import_module(f"gitops_rollout.cli.commands.{name}")
+    declared = [inspect.unwrap(each) for each in vars(module).values() if hasattr(each, "__wrapped__")]
+    assert declared
+    for command in declared:
+        handler = getattr(import_module(command.__module__.replace("commands", "handlers")), command.__name__)
+        assert [*inspect.signature(handler).parameters] == [*inspect.signature(command).parameters]
 
 
 @pytest.mark.slow

@@ -5,8 +5,8 @@ import shutil
 
 import yaml
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.documents.emit import emit
-from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.reconcile.support.world import World
 from tests.workloads.modelserving.manifests import BY_ROLE, pod, role, serving

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.preview.simulate.actors.actions import Actors
 from tests import gitrepo
 from tests.forge.support.fake_testbeds import GitHubTestbed, on_github

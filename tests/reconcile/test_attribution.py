@@ -4,8 +4,8 @@ from copy import replace
 
 import pytest
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.errors import Refused
-from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.report.workload_view import view_of
 from gitops_rollout.service.history.events import read_events

@@ -5,7 +5,7 @@ import shutil
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.planner.state.inputs import Command

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from pydantic import Field, model_validator
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.pipeline_graph import list_watched
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.chart_repositories import ChartRepository
@@ -60,13 +61,6 @@ class PassthroughMode(StrEnum):
 
     PUBLISH = "Publish"
     IGNORE = "Ignore"
-
-
-class ConfigMapMode(StrEnum):
-    """Whether the ConfigMaps that a workload's pods use are part of its revision."""
-
-    VERSIONED = "Versioned"
-    UNVERSIONED = "Unversioned"
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,6 +27,7 @@ from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.cli.decorators import with_options
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.local_settings import select_pipelines
 from gitops_rollout.cli.options import (
@@ -51,7 +52,6 @@ from gitops_rollout.cli.selection import (
     parse_dynamo_version_option,
     parse_known_fields,
     parse_kthena_option,
-    with_options,
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
 from gitops_rollout.infra.git.local_trees import ask_checkout
@@ -427,7 +427,7 @@ def _split_unchanged(result: Comparison) -> tuple[list[WorkloadComparison], list
 
 
 def _print_json(result: Comparison) -> None:
-    from gitops_rollout.reconcile.report import json_output  # noqa: PLC0415  # slow to import
+    from gitops_rollout.reconcile.report import json_output  # slow to import  # noqa: PLC0415
 
     workloads: Json = [
         {**json_output.key_json(workload.key), **json_output.impact_json(workload.impact)}

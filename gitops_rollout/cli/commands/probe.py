@@ -18,11 +18,11 @@ from gitops_rollout.checks.probe.standalone.result import ProbeResult, ProbeVerd
 from gitops_rollout.checks.probe.standalone.run import Interrupted, Plan, is_url, probe_servers
 from gitops_rollout.checks.probe.standalone.servers import Server
 from gitops_rollout.checks.probe.standalone.settings import parse_setting_lines, read_settings
+from gitops_rollout.cli.decorators import with_options
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.help_page import fill
 from gitops_rollout.cli.options import choice_option, expand_home, parsing_option
 from gitops_rollout.cli.printing import console
-from gitops_rollout.cli.selection import with_options
 from gitops_rollout.infra.net.progress import report_progress
 from gitops_rollout.infra.net.secrets import SecretReader, UnusableSecret
 

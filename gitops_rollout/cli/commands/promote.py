@@ -1,4 +1,4 @@
-"""The `promote` command: advance a rollout to a later step without merging each gate."""
+"""The options and the help of `promote`."""
 
 from dataclasses import dataclass
 from typing import Annotated
@@ -6,15 +6,16 @@ from typing import Annotated
 import typer
 
 from gitops_rollout.api.policy.steps import normalize_step_name
-from gitops_rollout.cli.approval import promote_to
-from gitops_rollout.cli.command_runner import run_and_exit
-from gitops_rollout.cli.delivery import Delivery
-from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat, SeenRevision
-from gitops_rollout.cli.printing.layout import Verbose
+from gitops_rollout.cli.decorators import handled, with_options, with_workload
+from gitops_rollout.cli.options import (
+    ANSWER_TIMEOUT,
+    AnswerTimeout,
+    FormatOption,
+    OutputFormat,
+    SeenRevision,
+    Verbose,
+)
 from gitops_rollout.cli.selected import SelectedWorkload
-from gitops_rollout.cli.selection import timeout_seconds, with_options, with_workload
-from gitops_rollout.infra.git.user_identity import current_user_identity
-from gitops_rollout.planner.state.inputs import Command, CommandKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,6 +38,7 @@ class PromoteOptions:
 
 @with_workload
 @with_options(PromoteOptions)
+@handled
 def promote(aim: SelectedWorkload, options: PromoteOptions) -> None:
     """Approve all steps up to the one you name, without their gates.
 
@@ -49,14 +51,3 @@ def promote(aim: SelectedWorkload, options: PromoteOptions) -> None:
     Examples:
       gitops-rollout promote chat --to 50%
     """
-    command = Command(
-        CommandKind.PROMOTE,
-        revision=options.revision,
-        step=options.to,
-        reason=options.reason,
-        by=current_user_identity(),
-        skip_soak=options.skip_soak,
-        override=options.override,
-    )
-    delivery = Delivery(aim, timeout=timeout_seconds(options.timeout), verbose=options.verbose)
-    run_and_exit(delivery, lambda: promote_to(delivery, command), options.form)

@@ -1,20 +1,20 @@
-"""The `abort`, `rollback` and `resume` commands.
-
-`abort` returns a running rollout to stable. `rollback` returns to an earlier revision and holds the workload
-there, and `resume` ends that hold.
-"""
+"""The options and the help of `abort`, `rollback` and `resume`."""
 
 from dataclasses import dataclass
 from typing import Annotated
 
 import typer
 
-from gitops_rollout.cli.command_runner import deliver_and_exit
-from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOption, OutputFormat, Reason
-from gitops_rollout.cli.printing.layout import Verbose
+from gitops_rollout.cli.decorators import handled, with_options, with_workload
+from gitops_rollout.cli.options import (
+    ANSWER_TIMEOUT,
+    AnswerTimeout,
+    FormatOption,
+    OutputFormat,
+    Reason,
+    Verbose,
+)
 from gitops_rollout.cli.selected import SelectedWorkload
-from gitops_rollout.cli.selection import with_options, with_workload
-from gitops_rollout.planner.state.inputs import Command, CommandKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,6 +34,7 @@ class RollbackOptions:
 
 @with_workload
 @with_options(RollbackOptions)
+@handled
 def rollback(aim: SelectedWorkload, options: RollbackOptions) -> None:
     """Return to an earlier revision, until you commit a fix or run `resume`.
 
@@ -44,11 +45,10 @@ def rollback(aim: SelectedWorkload, options: RollbackOptions) -> None:
       gitops-rollout rollback chat
       gitops-rollout rollback chat --to 3
     """
-    command = Command.rollback(options.to, options.reason, now=options.now)
-    deliver_and_exit(aim, command, options.form, timeout=options.timeout, verbose=options.verbose)
 
 
 @with_workload
+@handled
 def resume(
     aim: SelectedWorkload,
     reason: Reason = "",
@@ -60,10 +60,10 @@ def resume(
 
     It also ends a stuck rollback once the source holds a corrected revision.
     """
-    deliver_and_exit(aim, Command(CommandKind.RESUME, reason=reason), form, timeout=timeout, verbose=verbose)
 
 
 @with_workload
+@handled
 def abort(  # noqa: PLR0917  # one argument for each option
     aim: SelectedWorkload,
     reason: Reason = "",
@@ -96,5 +96,3 @@ def abort(  # noqa: PLR0917  # one argument for each option
     Examples:
       gitops-rollout abort chat --reason "p99 is 9s"
     """
-    command = Command(CommandKind.ABORT, reason=reason, force=force)
-    deliver_and_exit(aim, command, form, timeout=timeout, verbose=verbose)

@@ -11,9 +11,9 @@ import typer
 from gitops_rollout.api.errors import Transient
 from gitops_rollout.api.pull_request import PullRequestState
 from gitops_rollout.api.text.wording import first_few, plural
-from gitops_rollout.cli.commands.adopt import AdoptionOutcome, run_adoption
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
+from gitops_rollout.cli.handlers.adopt import AdoptionOutcome, run_adoption
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.source_delivery import ProposedChange, SourceDelivery

@@ -6,18 +6,13 @@ they can be copied.
 
 import locale
 import textwrap
-from typing import Annotated
 
-import typer
 from rich.cells import cell_len, set_cell_size
 from rich.text import Text
 
 from gitops_rollout.cli.printing.console import out
 from gitops_rollout.reconcile.report.reasons import Health
 
-Verbose = Annotated[
-    bool, typer.Option("--verbose", "-v", help="Show each workload in full, with its changed fields")
-]
 PIPE_WIDTH = 80
 _LABEL_WIDTH = 9
 _ASCII = str.maketrans(

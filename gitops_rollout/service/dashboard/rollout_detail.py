@@ -19,11 +19,12 @@ from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.preview.diff.revisions import compare_revisions
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
-from gitops_rollout.service.history.events import DEFAULT_LIMIT, EventList, read_events, select_events
+from gitops_rollout.service.history.events import EventList, read_events, select_events
 from gitops_rollout.service.history.latest_attempt import Attempt, find_latest_attempt
 from gitops_rollout.service.history.output_history import OutputHistory, read_recorded_workload
 from gitops_rollout.service.history.revisions import list_revisions
 from gitops_rollout.service.history.rollout_timeline import IDLE, read_rollout_timeline
+from gitops_rollout.service.history.since import DEFAULT_LIMIT
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.describe import describe_revisions
 

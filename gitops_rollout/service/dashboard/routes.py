@@ -36,8 +36,9 @@ from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, Stage
 from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.dashboard.status_board import StatusBoard
-from gitops_rollout.service.history.events import DEFAULT_LIMIT, Event
+from gitops_rollout.service.history.events import Event
 from gitops_rollout.service.history.output_history import OutputHistory
+from gitops_rollout.service.history.since import DEFAULT_LIMIT
 from gitops_rollout.service.http.authentication import STILL_AUTHORIZED
 
 OpenHistory = Callable[[str, str], AbstractContextManager[OutputHistory]]

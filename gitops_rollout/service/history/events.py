@@ -25,7 +25,6 @@ from gitops_rollout.service.history.stops import Stop, find_stop
 from gitops_rollout.source.change_search import Aspect
 from gitops_rollout.workloads.revisions.describe import describe_revision
 
-DEFAULT_LIMIT = 30
 _SERVICE = "gitops-rollout"
 _FAST_FORWARD = "unknown (fast-forward)"
 _LAST_DATE = datetime(9999, 1, 1, tzinfo=UTC).timestamp()

@@ -8,6 +8,9 @@ from datetime import datetime, time, timedelta, tzinfo
 from gitops_rollout.api.duration import parse_seconds
 from gitops_rollout.api.spelling.instants import parse_instant
 
+DEFAULT_LIMIT = 30
+"""How many events are listed if no period is named."""
+
 _EXAMPLES = "write a duration or a date, such as 12h, 7d, 3 months, yesterday, Monday or 2027-01-05 14:00"
 _WEEKDAYS = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 _CLOCK = re.compile(r"(?:^|T|,? )(?:at )?(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?|(?= ?[ap]m$))( ?[ap]m)?$", re.I)

@@ -14,11 +14,12 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.errors import (
     BadSettings,
 )
 from gitops_rollout.api.settings.integrations import ForgeSettings
-from gitops_rollout.api.settings.settings import ConfigMapMode, OutputSettings, Pipeline, Settings
+from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings
 from gitops_rollout.api.settings.shared_metrics import list_metric_rivals
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.api.workload import WorkloadKey

@@ -5,7 +5,7 @@ from itertools import islice
 
 import pytest
 
-from gitops_rollout.cli.commands import status
+from gitops_rollout.cli.handlers import status
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.reconcile.report.pass_report import Report
 from tests.cli.shell import Team, start_process

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.cli.commands import give_back
+from gitops_rollout.cli.handlers import give_back
 from gitops_rollout.cluster.sync_tools import hand_over
 from tests.cluster.sync_tools.environment import _remove_sync_objects
 from tests.reconcile.support.specs import policy, serving

@@ -1,6 +1,6 @@
 """A gate's pull request and the reply to `/rollout abort` say that ConfigMaps are not restored."""
 
-from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.api.config_maps import ConfigMapMode
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.team import create_team
 from tests.forge.support.testbed import MEL

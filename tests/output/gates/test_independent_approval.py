@@ -5,12 +5,13 @@ from dataclasses import dataclass
 
 import pytest
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.pull_request import ReviewApproval
 from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.api.settings.parsing import read_settings
-from gitops_rollout.api.settings.settings import ConfigMapMode, SourceSettings
+from gitops_rollout.api.settings.settings import SourceSettings
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors, SourceChange
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval

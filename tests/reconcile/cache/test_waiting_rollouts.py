@@ -10,9 +10,9 @@ import pytest
 from hypothesis import Phase, given
 from hypothesis import strategies as st
 
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.errors import MetricsUnavailable, Refused
 from gitops_rollout.api.hold import HoldKind
-from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.cluster.client.batching import MAX_SINGLE_REQUESTS
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.infra.git.objects import ObjectReader

@@ -6,7 +6,7 @@ from base64 import b64encode
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.workloads.changes.references import produced_object
 from tests import gitrepo

@@ -1,6 +1,6 @@
 """A change to a ConfigMap that running pods use is published without a gate, so it causes a warning."""
 
-from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.api.config_maps import ConfigMapMode
 from tests.reconcile.support.specs import config, serving
 from tests.reconcile.support.world import World, codes
 

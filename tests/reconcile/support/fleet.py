@@ -3,7 +3,7 @@
 from copy import replace
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests.reconcile.support.specs import policy, serving
