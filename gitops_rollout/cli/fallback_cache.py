@@ -82,12 +82,12 @@ def open_for_reading(selected: SelectedPipeline, *, takes_long: bool = False) ->
     settings, pipeline = selected.settings, selected.pipeline
     with ExitStack() as stack:
         if takes_long and pipeline_cache_folder(settings, pipeline).is_dir():
-            settings = stack.enter_context(borrow_cache(settings, pipeline))
+            settings = stack.enter_context(borrow_cache(settings, pipeline, reads_source=True))
         try:
             _await_locks(settings, pipeline, LOCK_SECONDS)
             runner = stack.enter_context(open_pipeline(settings, pipeline))
         except CloneBusy:
-            borrowed = stack.enter_context(borrow_cache(settings, pipeline))
+            borrowed = stack.enter_context(borrow_cache(settings, pipeline, reads_source=True))
             runner = stack.enter_context(open_pipeline(borrowed, pipeline))
         yield runner
 

@@ -16,7 +16,7 @@ from tempfile import TemporaryDirectory
 
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.infra.git.clone import CacheUnwritable
-from gitops_rollout.service.pipeline.connections import pipeline_cache_folder
+from gitops_rollout.service.pipeline.connections import CONTENT_CACHE, pipeline_cache_folder
 
 _PREFIX = "borrowed-"
 _HISTORY_INDEX = "output.git.history"
@@ -25,8 +25,11 @@ _ABANDONED_SECONDS = 3600
 
 
 @contextmanager
-def borrow_cache(settings: Settings, pipeline: Pipeline) -> Iterator[Settings]:
-    """Yield settings whose cache is a copy of the pipeline's. Raises CacheUnwritable."""
+def borrow_cache(settings: Settings, pipeline: Pipeline, *, reads_source: bool = False) -> Iterator[Settings]:
+    """Yield settings whose cache is a copy of the pipeline's. Raises CacheUnwritable.
+
+    The parsed source is large, and an abort needs none of it, so only a caller that `reads_source` gets it.
+    """
     original = pipeline_cache_folder(settings, pipeline)
     for left_behind in original.glob(f"{_PREFIX}*"):
         with suppress(OSError):
@@ -38,7 +41,10 @@ def borrow_cache(settings: Settings, pipeline: Pipeline) -> Iterator[Settings]:
         raise CacheUnwritable(original, error.strerror) from error
     with folder:
         borrowed = copy.replace(settings, cache=folder.name)
-        _copy_cache(original, pipeline_cache_folder(borrowed, pipeline))
+        target = pipeline_cache_folder(borrowed, pipeline)
+        _copy_cache(original, target)
+        if reads_source:
+            _copy_database(original / CONTENT_CACHE, target / CONTENT_CACHE)
         yield borrowed
 
 

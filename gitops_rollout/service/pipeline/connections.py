@@ -123,6 +123,7 @@ def open_routers(settings: ClusterSettings | None) -> Routers | None:
 
 MAX_CLUSTER_TIMEOUT = 10
 """The longest timeout for a cluster request, in seconds. A hanging cluster would delay a rollback."""
+CONTENT_CACHE = "read.sqlite"
 SYNC_CLUSTER_CACHE = "sync-cluster"
 """The folder for the sync cluster's API discovery, in a pipeline's cache folder."""
 

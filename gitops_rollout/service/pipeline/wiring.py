@@ -61,6 +61,7 @@ from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.reconcile.waiting_rollouts import ReportStore
 from gitops_rollout.service.pipeline.connections import (
+    CONTENT_CACHE,
     MAX_CLUSTER_TIMEOUT,
     SYNC_CLUSTER_CACHE,
     commit_identity,
@@ -133,7 +134,7 @@ class PipelineParts:
         with private_folder(folder), ExitStack() as stack:
             source = stack.enter_context(closing(open_source(settings, pipeline, folder / "source.git")))
             output = stack.enter_context(closing(open_output(settings, pipeline, folder / "output.git")))
-            cache = stack.enter_context(closing(SqliteCache(folder / "read.sqlite")))
+            cache = stack.enter_context(closing(SqliteCache(folder / CONTENT_CACHE)))
             versions, observer = ControllerVersions.read(folder / "controllers.json"), None
             if pipeline.cluster is not None:
                 connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)

@@ -1,8 +1,9 @@
 """Find a route that can split a workload's traffic: an existing route, or a new one on a Gateway."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, cached_property
+from itertools import chain
 
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES, profile_name_of
 from gitops_rollout.api.json_values import Json, Object, at, name_of, namespace_of, sequence, text
@@ -18,7 +19,7 @@ from gitops_rollout.source.passthrough.references import Ref
 from gitops_rollout.workloads.observation.endpoint import Endpoint
 from gitops_rollout.workloads.protocol import ROUTER
 from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
-from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules, reaches_component
+from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, filter_reaching, list_rules
 from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
 from gitops_rollout.workloads.routes.gateway_api.target_port import pod_port
 from gitops_rollout.workloads.routes.kthena import selection
@@ -111,11 +112,11 @@ class RouteFinder:
         """Yield all routes to one backend together, and then each alone, in case one is refused."""
         namespace = spec.key.namespace
         groups: dict[tuple[str, str], dict[str, Ref]] = {}
-        for name, route in self.source.passthrough.neighbours(namespace).of_kind(HTTP_ROUTE):
-            for kind, backend_name in sorted(backends_of(list_rules(route), namespace)):
-                backend = Ref(kind, namespace, backend_name)
-                if target := self._target(spec, backend):
-                    groups.setdefault((text(target.get("component")), kind), {}).setdefault(name, backend)
+        routes = self._route_backends(namespace)
+        reaching = {*chain(*self._find_reaching(spec, {backend for _, backend in routes}).values())}
+        for name, backend in routes:
+            if backend in reaching and (target := self._target(spec, backend)):
+                groups.setdefault((text(target.get("component")), backend.kind), {}).setdefault(name, backend)
         for group in groups.values():
             yield self._existing_route(spec, group)
             if len(group) > 1:
@@ -144,12 +145,8 @@ class RouteFinder:
         is_pool = backend.kind == Backend.POOL.value
         neighbours = (self._known if is_pool else self.source.passthrough.neighbours)(backend.namespace)
         kind = self.source.kinds[spec.key.kind].under(Strategy.PARALLEL)
-        reached = {}
-        for component, endpoint in self._entry_points(spec).items():
-            routing = RouteFields(gateway=GatewayModel.model_construct(component=component))
-            route_input = RouteInput(spec.key, kind, spec.text, routing, neighbours=neighbours)
-            if reaches_component(route_input, (backend.kind, backend.name)):
-                reached[component] = endpoint
+        reaching = self._find_reaching(spec, {backend})
+        reached = {name: endpoint for name, endpoint in self._entry_points(spec).items() if reaching[name]}
         roles = Roles(kind, spec.text, spec.key.name)
         if len(reached) != 1 and not (reached and is_pool and roles.endpoints):
             return {}
@@ -168,6 +165,34 @@ class RouteFinder:
         if isinstance(port, int) and [port] != endpoint.serving_ports:
             fields["targetPort"] = port
         return fields
+
+    def _find_reaching(self, spec: Spec, backends: Collection[Ref]) -> dict[str, list[Ref]]:
+        """Return the backends that reach each of a workload's entry points."""
+        namespace, kind = spec.key.namespace, self.source.kinds[spec.key.kind].under(Strategy.PARALLEL)
+        found: dict[str, list[Ref]] = {component: [] for component in self._entry_points(spec)}
+        for backend_kind in {backend.kind for backend in backends}:
+            is_pool = backend_kind == Backend.POOL.value
+            neighbours = (self._known if is_pool else self.source.passthrough.neighbours)(namespace)
+            refs = {(each.kind, each.name): each for each in backends if each.kind == backend_kind}
+            for component, reaching in found.items():
+                routing = RouteFields(gateway=GatewayModel.model_construct(component=component))
+                route_input = RouteInput(spec.key, kind, spec.text, routing, neighbours=neighbours)
+                reaching.extend(refs[name] for name in filter_reaching(route_input, refs))
+        return found
+
+    @cached_property
+    def _route_backends(self) -> Callable[[str], list[tuple[str, Ref]]]:
+        """Returns the name of each HTTPRoute in a namespace, with each of its backends."""
+
+        @cache
+        def list_backends(namespace: str) -> list[tuple[str, Ref]]:
+            return [
+                (name, Ref(kind, namespace, backend))
+                for name, route in self.source.passthrough.neighbours(namespace).of_kind(HTTP_ROUTE)
+                for kind, backend in sorted(backends_of(list_rules(route), namespace))
+            ]
+
+        return list_backends
 
     def _picker(self, spec: Spec, backend: Ref | None) -> PickerProposal:
         if backend is None or backend.kind != Backend.POOL.value:

@@ -1,6 +1,6 @@
 """Decide which rules of the user's HTTPRoute lead to a workload. Only those move to its generated route."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -50,15 +50,15 @@ def select_rules(rules: Sequence[Object], namespace: str, own: Collection[Backen
     return tuple(range(len(rules)) if is_whole or not backends_of(rules, namespace) else selected)
 
 
-def reaches_component(route_input: RouteInput, backend: BackendName) -> bool:
-    """Return whether a backend is known to reach the component which serves requests."""
+def filter_reaching(route_input: RouteInput, backends: Iterable[BackendName]) -> list[BackendName]:
+    """Return the backends that are known to reach the component which serves requests."""
     endpoint = route_input.endpoint
     if endpoint is None:
-        return False
+        return []
     serving = find_serving(
         route_input.kind, route_input.key, route_input.source_text, route_input.component, endpoint
     )
-    return _reaches(route_input, backend, serving)
+    return [backend for backend in backends if _reaches(route_input, backend, serving)]
 
 
 def find_ownership(route_input: RouteInput) -> Ownership:
@@ -67,7 +67,7 @@ def find_ownership(route_input: RouteInput) -> Ownership:
     backends = backends_of(rules, namespace)
     if route_input.endpoint is None:  # the component or the strategy is refused, with a better message
         return Ownership(tuple(range(len(rules))), backends, ())
-    own = frozenset(backend for backend in backends if reaches_component(route_input, backend))
+    own = frozenset(filter_reaching(route_input, backends))
     if not own and len(backends) == 1 and not route_input.sharers:
         # By naming the route, the user says that its only backend stands for the workload.
         own = frozenset(backend for backend in backends if "/" not in backend[1])
