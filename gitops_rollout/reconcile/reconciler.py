@@ -164,7 +164,7 @@ class Reconciler:
     reader: SourceReader | None = None
     """The reader behind `read_source`. Without it, a folder that has lost its last reference is built."""
     shown: Collection[WorkloadKey] | None = None
-    """The workloads that a dry run is for. Others at rest are skipped unless they have a gate."""
+    """The workloads that a dry run is for. If it is empty, that is all workloads with a gate."""
     outage: Outage | None = None
     """The findings of the passes that could not use the output branch."""
 

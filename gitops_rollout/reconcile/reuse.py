@@ -106,7 +106,7 @@ class DecisionReuse:
         # An unknown name is answered with the similar ones.
         if key in self.shown or any(shown not in snapshot.workload_kinds for shown in self.shown):
             return True
-        return bool(snapshot.gates_of(key))
+        return not self.shown and bool(snapshot.gates_of(key))
 
     def _find_urgent(self, snapshot: Snapshot) -> dict[WorkloadKey, WaitingRollout]:
         """Return the reports of the urgent pass for the workloads that nobody has changed since."""

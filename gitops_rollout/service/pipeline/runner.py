@@ -463,7 +463,7 @@ class PipelineRunner(OutageWatcher):
         return self._with_open_gates(self.preview(now))
 
     def workload_status(self, now: datetime, *keys: WorkloadKey) -> Report:
-        """Report like `status`, but without the other workloads that are unchanged and have no gate."""
+        """Report like `status`, but of the workloads at rest only these, or else those with a gate."""
         cache = self._refresh_schemas_and_cache(self._read_pass_cache(), {})
         cache = replace(cache.with_commits_only, load_workload_fingerprints=cache.load_workload_fingerprints)
         report = replace(self._dry_run(cache), shown=keys).reconcile(now)
