@@ -5,11 +5,11 @@ thousands of requests. Each list is a snapshot, and is discarded at the end of t
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 from gitops_rollout.api.errors import NotReadable, NotServed
-from gitops_rollout.api.json_values import Json, Object, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, text
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
 from gitops_rollout.infra.ports import Admission, Cluster
 from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
@@ -19,6 +19,8 @@ MAX_SINGLE_REQUESTS = 20
 
 type _Query = tuple[str, str, tuple[str, ...]]
 """The API version, the kind, and the label keys that its objects are selected by."""
+type _Scope = tuple[str, str, str]
+"""The API version, the kind and the namespace."""
 type _Index = Mapping[tuple[str, ...], tuple[Object, ...]]
 """Objects indexed by namespace and the values of those labels. Without labels, by namespace and name too."""
 
@@ -42,22 +44,27 @@ class BatchedCluster:
         self._not_served: dict[tuple[str, str], str] = {}
         self._is_versions_only = False
         self._announced_namespaces = 0
+        self._shared_scopes: set[_Scope] = set()
+        """The kinds of which one list per namespace answers all reads."""
+        self._answers: dict[tuple[_Scope, frozenset[tuple[str, str]]], tuple[Object, ...]] = {}
         self._owned_pods: dict[str, _Index | None] = {}
         """The pods of Deployments, by the namespace that was listed. "" stands for all namespaces."""
 
-    def versions_only(
-        self, requests: Iterable[tuple[str, str, Mapping[str, str]]], *, namespaces: int = 0
-    ) -> Cluster:
+    def versions_only(self, requests: Sequence[tuple[_Scope, Iterable[str]]]) -> Cluster:
         """Return a cluster for a caller that only compares the versions of objects.
 
-        `requests` announces its reads by API version, kind and labels. The frequent kinds are listed at once.
-        `namespaces` is the number of namespaces in which it reads pods.
+        `requests` announces its reads, each with its label keys. The frequent kinds are listed at once, and
+        so is a namespace in which a kind is read twice. Pods are too many for that.
         """
         view = BatchedCluster(self._versions)
         view._not_served = self._not_served
         view._is_versions_only = True
-        view._announced_namespaces = namespaces
-        counts = Counter((api_version, kind, tuple(sorted(labels))) for api_version, kind, labels in requests)
+        scopes = Counter(scope for scope, _ in requests)
+        view._announced_namespaces = sum(kind == "Pod" for _, kind, _ in scopes)
+        view._shared_scopes = {
+            scope for scope, count in scopes.items() if count > 1 and scope[1] != "Pod" and scope[2]
+        }
+        counts = Counter((version, kind, tuple(sorted(labels))) for (version, kind, _), labels in requests)
         view._request_counts.update(
             {query: count for query, count in counts.items() if count > MAX_SINGLE_REQUESTS}
         )
@@ -65,10 +72,12 @@ class BatchedCluster:
 
     def live(self, api_version: str, kind: str, namespace: str, name: str) -> Object | None:
         index = self._index_if_frequent((api_version, kind, ()))
-        if index is None:
-            with self._if_served(api_version, kind):
-                return self._cluster.live(api_version, kind, namespace, name)
-        return next(iter(index.get((namespace, name), ())), None)
+        if index is not None:
+            return next(iter(index.get((namespace, name), ())), None)
+        if (items := self._list_if_shared((api_version, kind, namespace))) is not None:
+            return next((item for item in items if name_of(item) == name), None)
+        with self._if_served(api_version, kind):
+            return self._cluster.live(api_version, kind, namespace, name)
 
     def listed(
         self, api_version: str, kind: str, namespace: str, labels: Mapping[str, str]
@@ -77,10 +86,30 @@ class BatchedCluster:
         # An empty value matches any. Without labels, the whole cluster's objects would take too much memory.
         is_indexed = namespace and all(labels.values()) and (labels or self._is_versions_only)
         index = self._index_if_frequent((api_version, kind, names)) if is_indexed else None
-        if index is None:
-            with self._if_served(api_version, kind):
-                return self._cluster.listed(api_version, kind, namespace, labels)
-        return index.get((namespace, *(labels[name] for name in names)), ())
+        if index is not None:
+            return index.get((namespace, *(labels[name] for name in names)), ())
+        if (items := self._list_if_shared((api_version, kind, namespace))) is not None:
+            return tuple(item for item in items if _has_labels(item, labels))
+        return self._request_list((api_version, kind, namespace), labels)
+
+    def _list_if_shared(self, scope: _Scope) -> tuple[Object, ...] | None:
+        """Return None if the objects should be requested singly."""
+        try:
+            return self._request_list(scope, {}) if scope in self._shared_scopes else None
+        except NotReadable:
+            self._shared_scopes.remove(scope)
+            return None
+
+    def _request_list(self, scope: _Scope, labels: Mapping[str, str]) -> tuple[Object, ...]:
+        """Only versions are asked for once. A decision needs fresh objects."""
+        request = (scope, frozenset(labels.items()))
+        if request in self._answers:
+            return self._answers[request]
+        with self._if_served(*scope[:2]):
+            items = self._cluster.listed(*scope, labels)
+        if self._is_versions_only:
+            self._answers[request] = items
+        return items
 
     def find_owned_pods(self, namespace: str, owner: str) -> tuple[Object, ...] | None:
         """Return a Deployment's pods from a shared list, or None if they should be requested singly.
@@ -148,3 +177,8 @@ class BatchedCluster:
             if not names:
                 index[namespace, text(metadata.get("name"))] = [item]
         return {key: tuple(found) for key, found in index.items()}
+
+
+def _has_labels(item: Object, labels: Mapping[str, str]) -> bool:
+    own = mapping(at(item, "metadata", "labels"))
+    return all(name in own and value in ("", own[name]) for name, value in labels.items())

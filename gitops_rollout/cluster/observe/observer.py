@@ -135,9 +135,8 @@ class ClusterObserver:
     def find_unchanged(self, logs: Mapping[WorkloadKey, ReadLog]) -> set[WorkloadKey]:
         """Repeat the reads of an earlier pass, and return the workloads whose answers are all the same."""
         reads = {read for log in logs.values() for read, _ in log} - self._versions.keys()
-        namespaces = {read.namespace for read in reads if read.kind == "Pod"}
         requests = [
-            (read.api_version, read.kind, dict(read.labels))
+            ((read.api_version, read.kind, read.namespace), dict(read.labels))
             for read in reads
             if read.verb != "probe" and read.kind not in _SHARED_KINDS
         ]
@@ -146,7 +145,7 @@ class ClusterObserver:
             cluster = self.cluster
             if not isinstance(cluster, BatchedCluster):
                 return cluster
-            return cluster.versions_only(requests, namespaces=len(namespaces))
+            return cluster.versions_only(requests)
 
         # The copy reports failed reads to this observer, but keeps its incomplete objects to itself.
         checker = replace(self, connect=connect, _cluster=None, _shared_objects={}, _namespace_lists={})

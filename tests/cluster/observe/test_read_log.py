@@ -70,3 +70,15 @@ def test_a_kind_that_is_not_installed_is_not_requested_for_each_workload():
         with pytest.raises(NotServed):
             cluster.listed("example.com/v1", "Pool", "serving", {"owner": str(number)})
     assert server.listed.call_count <= 2
+
+
+@pytest.mark.parametrize("may_list", [True, False])
+def test_versions_of_one_kind_in_a_namespace_take_one_request(may_list):
+    items = tuple({"metadata": {"name": name, "labels": {"owner": name}}} for name in "ab")
+    cluster = Mock(live=Mock(return_value=items[0]))
+    cluster.listed.side_effect = [items] if may_list else [NotReadable("forbidden"), items[1:]]
+    scope = ("v1", "Service", "serving")
+    view = BatchedCluster(cluster).versions_only([(scope, ()), (scope, ("owner",))])
+    assert view.live(*scope, "a") == items[0]
+    assert view.listed(*scope, {"owner": "b"}) == items[1:]
+    assert len(cluster.mock_calls) == (1 if may_list else 3)
