@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.bench import abort, age, builds, cluster, memory, peak_memory, run, soak, stops
+from tests.bench import abort, age, builds, cluster, commands, memory, peak_memory, run, soak, stops
 from tests.bench.measuring import misses, print_comparison_header, print_row
 
 
@@ -34,4 +34,6 @@ with unless_missing("observed rollouts"):
     cluster.print_passes(*cluster.print_rows())
 with unless_missing("stops beside a hanging system"):
     stops.print_rows()
+with unless_missing("commands"):
+    commands.print_table()
 sys.exit(f"limits exceeded: {len(misses)}" if misses else 0)
