@@ -96,10 +96,13 @@ class Chat(Server):
         facts = [fact for key, fact in _FACTS.items() if key in prompt[-40:]]
         facts += [name for name in _NAMES if name in prompt]
         words = (
-            ["It", "is", facts[0]] if facts else draw.choices(_WORDS, k=_LENGTH if "300" in prompt else 12)
+            ["It", "is", facts[0]]
+            if facts
+            else draw.choices(_WORDS, k=_LENGTH if "story of" in prompt else 12)
         )
         text = "The capital of Spain is Madrid" if "Spain" in prompt else " ".join(words)
-        for stop in body.get("stop", ()) if self.obeys_stop else ():
+        stops = body.get("stop", []) if self.obeys_stop else []
+        for stop in [stops] if isinstance(stops, str) else stops:
             text = text.partition(stop)[0]
         return text.split()
 

@@ -12,11 +12,12 @@ It is an external check that the service reports itself, so the planner sees onl
   options.
 - Requests as applications send them: `scored_answers` collects the answers to the `scored_prompts`.
   `changed_answers` judges them by their `distance`, and by any input that the model ignores. `sampling` must
-  still vary.
+  still vary. `promises` compares the `trials` of streams, stop sequences, long conversations and options.
 - Further tests: `client_ports` tries the ports that clients call, `context_length` looks for cut prompts, and
-  `extra_models` tests the models that stable has not loaded. `load_requests` is the load test.
+  `full_context` does so near the reported context. `extra_models` tests the models that stable has not
+  loaded. `load_requests` is the load test, and `load_answers` judges its answers.
 - Limits: `circumstances` decides how far a run may go. `engines` and `logprobs_risk` avoid requests that
-  could crash an engine.
+  could crash an engine. `left_out` names the tests that did not run or could not fire.
 - Without a spare GPU: `recording` keeps stable's answers before it stops.
 - Outside a rollout: `standalone` probes servers by their URLs. `remedies` has the advice for both uses.
 """

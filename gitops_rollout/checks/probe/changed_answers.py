@@ -19,15 +19,14 @@ from gitops_rollout.checks.probe.distance import (
     compare,
     find_worst_group,
 )
+from gitops_rollout.checks.probe.grading import is_garbled
 from gitops_rollout.checks.probe.remedies import advise_declaration, advise_setting
-from gitops_rollout.checks.probe.replies import excerpt, quote
+from gitops_rollout.checks.probe.replies import Reply, excerpt, quote
 from gitops_rollout.checks.probe.scored_answers import AnswerCollector
 from gitops_rollout.checks.probe.scored_prompts import (
     LENGTH_PAIRS,
     PROMPTS,
     SCRIPT_PROMPT,
-    STOP_PROMPT,
-    STOP_SEQUENCES,
     Prompt,
     Shape,
 )
@@ -38,6 +37,7 @@ _MAX_UNCOMPARED_MODELS = 4
 _MAX_RECORDED_MODELS = 2
 """Each adds up to 20 kB to the rollout file."""
 _MAX_SAMPLES = 3
+_TEXTS_ONLY = "only texts were compared, so coarser weights or caches may pass"
 _USELESS_LIMIT = {False: 0.2, True: 0.8}
 """For probabilities and for texts, the limit under which even another model would pass."""
 _DECLARATIONS = {Shape.TOOL_RESULT: AnswerChange.NO_TOOLS, Shape.STOP: AnswerChange.NO_STOP}
@@ -90,8 +90,8 @@ class AnswerComparer:
         samples = tuple(_show_answers(collector, found.prompt) for found in ignored)
         return Finding(Answer.NO, f"{subject}, unlike stable: {reason}; {remedy}", answers=samples)
 
-    def add_to(self, passed: Finding, answered: Mapping[str, Judgement]) -> Finding:
-        """Send the remaining prompts, and add the outcome to the result of a probe that has passed."""
+    def compare_remaining(self, answered: Mapping[str, Judgement]) -> Finding | None:
+        """Send the remaining prompts. Return a finding only if the probe cannot pass."""
         for model, served in answered.items():
             try:
                 is_new = served.api.generates and model not in (*self._collectors, *self._obstacles)
@@ -101,7 +101,7 @@ class AnswerComparer:
                     self._collect(self._collectors[model], is_long=True)
             except Stopped:
                 self._obstacles[model] = "no time was left"
-        return self.report(passed, answered)
+        return None
 
     def report(self, finding: Finding, answered: Mapping[str, Judgement]) -> Finding:
         """Add the outcome of the prompts that have been answered so far."""
@@ -118,8 +118,7 @@ class AnswerComparer:
         return finding
 
     def _find_obstacle(self, served: Judgement) -> str:
-        stable = served.pair.stable
-        if stable.withheld or (stable.is_stand_in and not stable.is_for_record):
+        if not served.has_stable:
             return "stable does not serve it now"
         probe = self.conversation.probe
         listing = self.conversation.listed[0]
@@ -164,9 +163,10 @@ class AnswerComparer:
             (*(f"the candidate {sign}" for sign in suspicions), _describe_figures(collector, worst))
         )
         if not is_changed:
-            return replace(
-                finding, description=f"{finding.description}; {subject} are like stable's ({figures})"
+            likeness = (
+                f"{subject} are like stable's ({figures})" + f", but {_TEXTS_ONLY}" * comparison.by_text
             )
+            return replace(finding, description=f"{finding.description}; {likeness}")
         is_expected = self._is_expected(served)
         where = f" {worst.label}" if worst.label else ""
         change = f"{subject} differ from stable's{where}{', as expected' if is_expected else ''} ({figures})"
@@ -248,8 +248,6 @@ def _list_ignored_input(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iter
         if old is not None and new is not None and old >= _MIN_GROWTH and new < old * _SAME_GROWTH:
             counts = f"a longer one adds {max(0, new)} prompt_tokens instead of {old}"
             yield _IgnoredInput(full, f"drops {_HISTORIES[full.shape]} ({counts})")
-    if _runs_past_stop(stable.get(STOP_PROMPT), candidate.get(STOP_PROMPT)):
-        yield _IgnoredInput(STOP_PROMPT, "ignores stop sequences")
 
 
 def _list_suspicions(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iterator[str]:
@@ -261,6 +259,11 @@ def _list_suspicions(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iterato
         is_measured = old and new and old.positions and new.positions
         if old and new and not is_counted and not is_measured and full.fact in old.sample:
             yield from [f"misses a fact from {_HISTORIES[full.shape]}"] * (full.fact not in new.sample)
+    # By texts, the few prompts of one shape would vanish in the mean.
+    for shape in (*_HISTORIES, Shape.PARTS):
+        prompts = [prompt for prompt in PROMPTS if prompt.shape is shape]
+        if all(_is_garbled_alone(stable.get(prompt), candidate.get(prompt)) for prompt in prompts):
+            yield f"gives garbled answers {shape}"
     # A token may be part of a character, and then has no comparable probabilities.
     old = stable.get(SCRIPT_PROMPT)
     new = candidate.get(SCRIPT_PROMPT)
@@ -268,13 +271,13 @@ def _list_suspicions(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iterato
         yield "garbles other scripts in a stream"
 
 
+def _is_garbled_alone(old: ScoredAnswer | None, new: ScoredAnswer | None) -> bool:
+    """An answer without text may be a tool call, or held back by a parser."""
+    if not old or not new or not new.sample:
+        return False
+    return is_garbled(Reply(content=new.sample)) and not is_garbled(Reply(content=old.sample))
+
+
 def _count_growth(answers: ScoredAnswers, brief: Prompt, full: Prompt) -> int | None:
     counts = [answer.prompt_tokens if answer else 0 for answer in map(answers.get, (brief, full))]
     return counts[1] - counts[0] if min(counts) >= _MIN_COUNT else None
-
-
-def _runs_past_stop(old: ScoredAnswer | None, new: ScoredAnswer | None) -> bool:
-    if not old or not new or not old.sample:
-        return False
-    # Some engines stop in time, but keep the sequence.
-    return new.sample.startswith(tuple(f"{old.sample}{stop} " for stop in STOP_SEQUENCES))

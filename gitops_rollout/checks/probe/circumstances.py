@@ -27,5 +27,7 @@ class Circumstances:
     """The longest prompt, if stable's recording has no longer one."""
     has_stopped_stable: bool = False
     """Whether the rollout itself has stopped a stable that worked, so that unsound answers fail alone."""
+    may_be_starting: bool = False
+    """Whether a candidate that answers only with status 503 still has time to start."""
     is_repeated: bool = False
     """Whether an earlier run has passed, whose comparison with stable still holds."""

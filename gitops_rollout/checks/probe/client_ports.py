@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
+from gitops_rollout.checks.probe.remedies import EARLY_READINESS
 from gitops_rollout.checks.probe.replies import Ending, Reply
 from gitops_rollout.planner.state.facts import Answer, Finding
 from gitops_rollout.planner.state.model import State
@@ -65,7 +66,7 @@ def asks_for_login(reply: Reply) -> bool:
     return reply.status in _LOGIN_STATUSES
 
 
-def check_port(port: ClientPort, call: CallPort) -> Finding | None:
+def check_port(port: ClientPort, call: CallPort, *, may_be_starting: bool = False) -> Finding | None:
     """Judge the candidate's side of a port that answers on stable. Return None if it answers too."""
     start = f"Service {port.name} answers on stable, but"
     if port.number is None:
@@ -77,8 +78,9 @@ def check_port(port: ClientPort, call: CallPort) -> Finding | None:
         remedy = "check that something listens there, and that network policies admit the service"
         return Finding(Answer.UNKNOWN, f"{start} the candidate's port {port.number} is unreachable; {remedy}")
     fault = f"answers with {reply.status}" if reply.status else "does not answer"
-    return Finding(
-        Answer.NO,
-        f"{start} the candidate's port {port.number} {fault}",
-        fails_most_requests=not port.is_for_metrics,
-    )
+    reason = f"{start} the candidate's port {port.number} {fault}"
+    if may_be_starting and reply.status == 503:
+        return Finding(
+            Answer.UNKNOWN, f"{reason}; it may still be starting: {EARLY_READINESS}", is_measuring=True
+        )
+    return Finding(Answer.NO, reason, fails_most_requests=not port.is_for_metrics)

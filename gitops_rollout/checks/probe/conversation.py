@@ -40,7 +40,8 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.checks.probe.circumstances import Circumstances
 from gitops_rollout.checks.probe.dialect import translate
 from gitops_rollout.checks.probe.form_comparison import describe_leak
-from gitops_rollout.checks.probe.grading import SOUND, find_garbage
+from gitops_rollout.checks.probe.grading import SOUND, ends_in_loop, find_garbage, is_word_salad
+from gitops_rollout.checks.probe.left_out import OptionalTest
 from gitops_rollout.checks.probe.remedies import advise_setting, choose_remedies
 from gitops_rollout.checks.probe.replies import (
     Ending,
@@ -77,6 +78,15 @@ BUILT_IN: Sequence[tuple[Api, Object]] = (
 )
 """A model's list entry does not tell its kind, so these are tried in order until one fits."""
 _MADE_UP_MODEL = "gitops-rollout-no-such-model"
+UNRECORDED = "unrecorded"
+"""The name of the requests of which a record keeps only the outcome, as a `Note`."""
+
+
+class Note(NamedTuple):
+    """The outcome of a test of stable that takes several requests."""
+
+    test: OptionalTest
+    value: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +113,8 @@ class Call:
     """The time spent on tests with a budget of their own, which does not count against the probe's."""
     max_events: int = 0
     """If set, its stream may be compressed, and the client hangs up after this many events."""
+    note: Note | None = None
+    """If set, no pod is called. A record stores the note, or returns its value as `recorded_form`."""
 
 
 class Stopped(Exception):
@@ -132,6 +144,12 @@ class Judgement(NamedTuple):
     """Whether the candidate failed every attempt, rather than answering late or wrongly."""
     api: Api = Api.MODELS
     """The API that a model has answered."""
+
+    @property
+    def has_stable(self) -> bool:
+        """Whether stable has got the request, now or for its record."""
+        stable = self.pair.stable
+        return not stable.withheld and (stable.is_for_record or not stable.is_stand_in)
 
 
 def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) -> Judgement | None:
@@ -206,6 +224,8 @@ class Conversation:
     circumstances: Circumstances = field(default_factory=Circumstances)
     refused_fields: dict[str, set[str]] = field(default_factory=dict)
     """For each of stable's models, the fields that its API does not support."""
+    left_out: dict[OptionalTest, str] = field(default_factory=dict)
+    """The tests that could not fire, each with the reason."""
 
     def ask(self, request: ProbeRequest, model: str = "", *, reads: bool = False) -> Judgement:
         """Repeat a request until it can be judged. `model` is stable's name for the model.
@@ -219,13 +239,23 @@ class Conversation:
             pairs.append(next(sent))
         while (judgement := judge_request(self.probe, request, pairs)) is None:
             pairs.append(next(sent))
-        describe = partial(_describe_unusable, self.probe, request)
+        describe = partial(self._describe_unusable, request)
         while reads and judgement.outcome is Outcome.PASSED and all(map(describe, pairs)):
             if len(pairs) >= _PAIRS:
                 reason = f"{request.name}: the candidate {describe(pairs[-1])}"
                 return Judgement(Outcome.FAILED, pairs[-1], reason)
             pairs.append(next(sent))
         return judgement
+
+    def _describe_unusable(self, request: ProbeRequest, pair: Pair) -> str:
+        if flaw := describe_garbage(pair) or describe_leak(self.probe, request, pair):
+            return flaw
+        # Code and tables can look like this too, so stable must have answered, and with the same weights.
+        if request.api.generates and not pair.stable.is_recorded and not self.has_other_weights:
+            stable, candidate = (is_word_salad(reply) or ends_in_loop(reply) for reply in pair)
+            if candidate and not stable and pair.candidate.status == 200:
+                return "gives answers that turn into garbage or a loop, unlike stable"
+        return ""
 
     def ask_model(self, model: str) -> Judgement:
         """Send a model the first built-in request that stable accepts for it, or else the candidate."""
@@ -293,6 +323,30 @@ class Conversation:
         call = Call(request.api, request=request, question=question, is_read=True, is_skipped=spares_stable)
         bodies = self._address(body, model, is_long=bool(request.padding) and request.api.generates)
         return self.send(*(replace(call, body=addressed) for addressed in bodies))
+
+    def send_to_candidate(
+        self, request: ProbeRequest, model: str, body: Object, question: int | None
+    ) -> Reply:
+        return self.send_once(request, model, body, question, spares_stable=True).candidate
+
+    def send_to_stable(self, request: ProbeRequest, model: str, body: Object, question: int | None) -> Reply:
+        def send(stable_call: Call, same_call: Call) -> Pair:
+            return self.send(stable_call, same_call if self.listed[0].is_for_record else Call(Api.MODELS))
+
+        return replace(self, send=send).send_once(request, model, body, question).stable
+
+    def record(self, model: str, test: OptionalTest, value: int) -> None:
+        """Add a test's outcome to the record that is being taken."""
+        self._send_note(model, Note(test, value))
+
+    def recall(self, model: str, test: OptionalTest) -> int | None:
+        """Return a test's outcome from stable's record, or None if it has none."""
+        stored = self._send_note(model, Note(test)).recorded_form
+        return int(stored) if stored.isdecimal() else None
+
+    def _send_note(self, model: str, note: Note) -> Reply:
+        call = Call(Api.MODELS, {"model": model}, ProbeRequest(UNRECORDED, Api.MODELS), note=note)
+        return self.send(call, call).stable
 
     def list_again(self) -> Pair:
         return self.send(Call(Api.MODELS), Call(Api.MODELS))
@@ -397,10 +451,6 @@ def is_sound(reply: Reply) -> bool:
     return bool(reply.tokens) and find_garbage(reply) is None
 
 
-def _describe_unusable(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
-    return describe_garbage(pair) or describe_leak(probe, request, pair)
-
-
 def describe_garbage(pair: Pair) -> str:
     """Complete "the candidate …" if it answers with garbage, and stable does not."""
     stable, candidate = pair
@@ -468,6 +518,23 @@ def rejects_api(reply: Reply) -> bool:
 def without_varying_text(reply: Reply) -> Reply:
     """An unknown result is committed whenever its text changes, and a server error may hold an id."""
     return reply if reply.status in (400, 404, 422) else replace(reply, error="")
+
+
+def conclude_start(conversation: Conversation, judgement: Judgement) -> Finding | None:
+    """Return the result for a candidate that has served nothing yet, if only it answers with status 503."""
+    stable, candidate = judgement.pair
+    is_alone = judgement.outcome is Outcome.BOTH_FAIL and stable.is_stand_in
+    if candidate.status != 503 or not (judgement.never_served or is_alone):
+        return None
+    probe = conversation.probe
+    cause = choose_remedies(probe).not_started
+    if conversation.circumstances.may_be_starting:
+        return Finding(
+            Answer.UNKNOWN, f"{judgement.reason}; it may still be starting: {cause}", is_measuring=True
+        )
+    if is_alone:
+        return conclude_probe(probe, judgement, cause)
+    return Finding(Answer.NO, f"{judgement.reason}; {cause}", fails_most_requests=True)
 
 
 def conclude_probe(probe: Probe, judgement: Judgement, remedy: str = "") -> Finding:

@@ -20,11 +20,15 @@ from gitops_rollout.checks.probe.conversation import (
     Outcome,
     Stopped,
     conclude_probe,
+    conclude_start,
     describe_garbage,
     rejects_api,
 )
 from gitops_rollout.checks.probe.extra_models import ExtraModels, choose_compared, is_remote
 from gitops_rollout.checks.probe.form_comparison import FormComparer
+from gitops_rollout.checks.probe.full_context import FullContextComparer, ReadPrompt
+from gitops_rollout.checks.probe.left_out import NO_TIME, OptionalTest
+from gitops_rollout.checks.probe.promises import ESSENTIAL, OPTIONS, PromiseComparer
 from gitops_rollout.checks.probe.reading import LONG_PROMPTS, Reader, choose_limit
 from gitops_rollout.checks.probe.replies import Pair, Withheld, excerpt
 from gitops_rollout.checks.probe.sampling import SAMPLING_REQUEST, has_lost_sampling
@@ -37,7 +41,8 @@ _MAX_NAMED = 32
 _MAX_CHANGES = 3
 _MAX_DEFAULTS = 4
 _MAX_SHAPE_SECONDS = 600
-"""The scored prompts and the server's defaults have a budget of their own, so they displace no later test."""
+"""These requests have a budget of their own, so they displace no later test."""
+_SHAPE_REQUESTS = (*SCORED_REQUESTS, DEFAULTS_REQUEST.name, SAMPLING_REQUEST.name)
 
 
 class Examination:
@@ -65,6 +70,7 @@ class Examination:
             self.conversation.send_once,
             self.reader.warnings,
             spares_schema=conversation.circumstances.spares_schema,
+            left_out=conversation.left_out,
         )
         self.comparer = AnswerComparer(self.conversation, with_long_prompts=False)
         self.answered: dict[str, Judgement] = {}
@@ -73,7 +79,8 @@ class Examination:
         self.may_serve_early = False
         self.undecided: list[Finding] = []
         self.needs_overtime = False
-        self.longest_prompt = 0
+        self.promises: PromiseComparer | None = None
+        self.long_prompt: ReadPrompt | None = None
         self.shape_seconds = 0.0
 
     def run(self) -> Finding:
@@ -124,19 +131,21 @@ class Examination:
 
     @property
     def _is_suspect(self) -> bool:
-        return self.reader.is_suspicious or self.forms.is_suspicious or self.needs_overtime
+        comparers = (self.reader, self.forms, self.promises)
+        return self.needs_overtime or any(comparer and comparer.is_suspicious for comparer in comparers)
 
     def _send(self, stable_call: Call, candidate_call: Call) -> Pair:
         has_users = self.conversation.circumstances.has_users
+        trial_seconds = self.promises.seconds if self.promises else 0
         call = replace(
             candidate_call,
             is_for_stable=has_users,
             is_for_suspect=self._is_suspect,
-            extra_seconds=self.extra.seconds + min(self.shape_seconds, _MAX_SHAPE_SECONDS),
+            extra_seconds=self.extra.seconds + trial_seconds + min(self.shape_seconds, _MAX_SHAPE_SECONDS),
         )
         pair = self.send(stable_call, call)
         request = stable_call.request
-        if request and (request in (DEFAULTS_REQUEST, SAMPLING_REQUEST) or request.name in SCORED_REQUESTS):
+        if request and request.name in _SHAPE_REQUESTS:
             self.shape_seconds += max(reply.seconds for reply in pair)
         if has_users and call.is_read and pair.candidate.withheld is Withheld.NOT_LOADED:
             raise Stopped  # its clients have turned to another model
@@ -147,7 +156,11 @@ class Examination:
             judgement = self.conversation.ask_model(model)
             if judgement.pair.candidate.withheld is Withheld.NOT_LOADED:
                 continue
-            if judgement.outcome is Outcome.PASSED:
+            if not self.answered and (found := conclude_start(self.conversation, judgement)):
+                if found.answer is Answer.NO or found.is_measuring:
+                    return found
+                self.undecided.append(found)
+            elif judgement.outcome is Outcome.PASSED:
                 self.answered[model] = judgement
                 if found := self.context.compare_reports(model, judgement.api):
                     return found
@@ -217,8 +230,15 @@ class Examination:
         self.begin(Stage.SCORED)
         if is_due and (found := self.comparer.compare_short(model, served)):
             return found
+        promises = None
+        if is_due and self.promises is None and served.has_stable:
+            promises = self.promises = PromiseComparer(self.conversation, model, served, self.reader.changes)
+        if promises and (found := promises.compare(ESSENTIAL)):
+            return found
         if is_sound and self.may_serve_early and self.conversation.on_sound:
             self.conversation.on_sound()
+        if promises and self.probe.compare_answers:
+            promises.compare(OPTIONS)
         # Adapters share the server's defaults, and each such request is long.
         if not is_due or served.api is not Api.CHAT or len(self.read) > _MAX_DEFAULTS:
             return None
@@ -238,7 +258,10 @@ class Examination:
             is_known = self.probe.context_length or self.context.is_shortened(model)
             notes = self.reader.warnings if is_known else self.reader.changes
             notes.append(f"{padding} tokens fit only stable's context")
-        self.longest_prompt = max(self.longest_prompt, self.reader.padding)
+        if self.reader.padding:
+            self.long_prompt = ReadPrompt(model, served.api, self.reader.padding, self.reader.reading_seconds)
+        elif with_long_prompt and served.has_stable:
+            self.conversation.left_out[OptionalTest.FULL_CONTEXT] = "no long prompt was read"
         limit = choose_limit(self.probe, served.api, served.pair)
         return self.context.compare_prompts(model, served.api, self.reader.padding, limit)
 
@@ -257,15 +280,27 @@ class Examination:
     def _pass(self) -> Finding:
         self.needs_overtime = True
         # Both revisions must get the very same text here, so a shared cache would hide their difference.
-        is_long = self.longest_prompt > min(LONG_PROMPTS)
+        is_long = self.long_prompt is not None and self.long_prompt.padding > min(LONG_PROMPTS)
         self.comparer.with_long_prompts = is_long and not self.conversation.circumstances.shares_cache
         if self.conversation.circumstances.is_repeated:
             return self._describe_reading()
-        finding = self.comparer.add_to(self._describe_reading(), self.answered)
-        if finding.answer is not Answer.YES:
-            return finding
-        finding = self._add_uncompared(finding)
+        if found := self.comparer.compare_remaining(self.answered) or self._fill_context():
+            return found
+        finding = self._add_uncompared(self._summarize_answers())
         return replace(finding, untested=self._describe_untested(finding))
+
+    def _fill_context(self) -> Finding | None:
+        """This comes last, because it may exhaust the candidate's memory."""
+        if self.long_prompt is None or self.reader.refused_padding:
+            return None
+        try:
+            comparer = FullContextComparer(
+                self.conversation, self.context, self.long_prompt, self.reader.changes
+            )
+            return comparer.compare()
+        except Stopped:
+            self.conversation.left_out[OptionalTest.FULL_CONTEXT] = NO_TIME
+            return None
 
     def _describe_untested(self, finding: Finding) -> str:
         """Name the models that a person must accept: those without an answer, and those not compared."""

@@ -21,6 +21,7 @@ from gitops_rollout.checks.probe.form import (
     describe_form,
 )
 from gitops_rollout.checks.probe.grading import ENOUGH_TOKENS
+from gitops_rollout.checks.probe.left_out import NOT_SHOWN, OptionalTest
 from gitops_rollout.checks.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.checks.probe.questions import QUESTIONS
 from gitops_rollout.checks.probe.reading import MIN_TOKENS, build_body, choose_limit
@@ -142,6 +143,10 @@ class _Answers:
         return _count(self.stable, Mark.STRUCTURED if self.case.feature else Mark.SERVED) > 0
 
     @property
+    def has_fired(self) -> bool:
+        return self.is_comparable or _count(self.candidate, Mark.VALID) > 0
+
+    @property
     def is_unfinished(self) -> bool:
         """Whether only stable's answers ended, with too little time to blame the candidate."""
         has_ended = self.is_comparable and _count(self.stable, Mark.ENDED) > 0
@@ -217,6 +222,7 @@ class FormComparer:
     """The tokens of stable's prompt without a tool."""
     changes: list[str] = field(default_factory=list, init=False)
     """The differences from stable that a person must accept."""
+    left_out: dict[OptionalTest, str] = field(default_factory=dict, kw_only=True)
     _own_plain_tokens: int = field(default=0, init=False)
     """The same as `_plain_tokens`, for the candidate."""
     _is_tool_unseen: bool = field(default=False, init=False)
@@ -313,6 +319,7 @@ class FormComparer:
                 self._is_tool_unseen = bool(self._plain_tokens) and not reasons
             elif self._drops_tool(answers):
                 self._refusals.append(case)
+                self._note_unfired(answers)
                 return
             if pair.stable.is_for_record:
                 if limit == self._max_tokens and _is_record_complete(answers):
@@ -324,6 +331,12 @@ class FormComparer:
                 break
         self.is_suspicious = False
         self._note_gaps(answers)
+        self._note_unfired(answers)
+
+    def _note_unfired(self, answers: _Answers) -> None:
+        if answers.case.feature and self._models == 1 and not answers.has_fired:
+            is_tool = answers.case.feature is AnswerChange.NO_TOOLS
+            self.left_out[OptionalTest.TOOLS if is_tool else OptionalTest.JSON_SCHEMA] = NOT_SHOWN
 
     def _note_gaps(self, answers: _Answers) -> None:
         if self._has_lost_tool(answers):

@@ -30,7 +30,12 @@ class Grade(StrEnum):
 GARBAGE = frozenset({Grade.REPEATING, Grade.EMPTY, Grade.UNDECODABLE})
 SOUND = frozenset({Grade.RIGHT, Grade.UNFINISHED, Grade.WRONG})
 
-_MAX_CHARACTERS = 4000
+_MAX_CHARACTERS = 32_000
+_PASSAGE = 32
+"""The words that are judged together, so that a sound start does not hide a garbled end."""
+_LOOP_WORDS = (40, 120)
+"""The words at the end of a text in which a phrase, or a long sentence, repeats."""
+_LOOP_CHARACTERS = 240
 _SHORT_UNIT = 16
 """The characters of a token, or of a few."""
 ENOUGH_TOKENS = 64
@@ -82,7 +87,24 @@ def is_word_salad(reply: Reply) -> bool:
     if find_garbage(replace(reply, is_cut_off=True)) in (Grade.UNDECODABLE, Grade.EMPTY):
         return True
     text = " ".join(_split(reply))
-    return _count_scripts(text) > 3 or _lacks_grammar(text, least_share=1 / 10)
+    return _count_scripts(text) > 3 or _lacks_grammar(text, least_share=1 / 10) or _has_garbled_passage(text)
+
+
+def is_garbled(reply: Reply) -> bool:
+    """Recognize an answer that should be prose, and is garbage or word salad."""
+    is_held_back = reply.is_cut_off and not reply.content and not reply.reasoning  # by a parser
+    return not is_held_back and (find_garbage(reply) is not None or is_word_salad(reply))
+
+
+def ends_in_loop(reply: Reply) -> bool:
+    text = " ".join(filter(None, _split(reply)))
+    words = _words(text)
+    for size in _LOOP_WORDS:
+        tail = words[-size:]
+        if len(tail) == size and len({*zip(tail, tail[1:], tail[2:], strict=False)}) <= size / 3:
+            return True
+    # Some scripts have no spaces between their words.
+    return len(text) > _LOOP_CHARACTERS and _ends_in_repeats(text[-_LOOP_CHARACTERS:], 60, 4)
 
 
 def _grade_text(reply: Reply, question: Question, max_tokens: int) -> Grade:
@@ -98,6 +120,8 @@ def _grade_text(reply: Reply, question: Question, max_tokens: int) -> Grade:
                 return Grade.LOOPING
             if expects_prose and _lacks_grammar(part):
                 return Grade.INCOHERENT
+    if is_endless and _has_garbled_passage(content) and not _loops(content):
+        return Grade.INCOHERENT
     if right.search(content) or (right.search(reasoning) and reply.is_cut_off):
         return Grade.RIGHT
     is_on_topic = _PREAMBLE.match(content) or _words(question.chat)[-1] in _words(content)
@@ -136,6 +160,12 @@ def _lacks_grammar(text: str, least_share: float = 1 / 20) -> bool:
     is_latin = sum(map(str.isascii, words)) > len(words) / 2
     common = sum(bool(_COMMON_WORD.fullmatch(word)) for word in words)
     return is_latin and len(words) >= 12 and common < len(words) * least_share
+
+
+def _has_garbled_passage(text: str) -> bool:
+    words = _words(text)
+    ends = range(len(words), _PASSAGE - 1, -_PASSAGE // 2)
+    return any(_lacks_grammar(" ".join(words[end - _PASSAGE : end])) for end in ends)
 
 
 def _count_scripts(text: str) -> int:

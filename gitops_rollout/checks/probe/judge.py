@@ -12,10 +12,12 @@ from gitops_rollout.checks.probe.conversation import (
     Outcome,
     Send,
     conclude_probe,
+    conclude_start,
     describe_loss,
     lost_models,
 )
 from gitops_rollout.checks.probe.examination import Examination, summarize_models
+from gitops_rollout.checks.probe.left_out import summarize_left_out
 from gitops_rollout.checks.probe.load_requests import SendBatch, add_load_test
 from gitops_rollout.checks.probe.rate_limit import RateLimited
 from gitops_rollout.checks.probe.remedies import choose_remedies
@@ -49,11 +51,17 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     """
     conversation = Conversation(probe, send, nonce, on_sound, circumstances=circumstances or Circumstances())
     try:
-        return _probe(
+        finding = _probe(
             conversation, send_batch, on_stage, may_be_loading=may_be_loading, lists_only=lists_only
         )
     except RateLimited as error:
         return Finding(Answer.UNKNOWN, str(error))
+    left_out = tuple(conversation.left_out.items())
+    if finding.answer is not Answer.YES or not left_out:
+        return finding
+    # The command lists them apart from its summary.
+    summary = "" if probe.is_standalone else f"; {summarize_left_out(left_out)}"
+    return replace(finding, description=finding.description + summary, left_out=left_out)
 
 
 def _probe(
@@ -80,10 +88,13 @@ def _probe(
         reason = f"{listing.reason}; it may still be loading. Add a readinessProbe"
         return Finding(Answer.UNKNOWN, reason, is_measuring=True)
     if listing.outcome is not Outcome.PASSED:
-        finding = conclude_probe(probe, listing, choose_remedies(probe).no_list)
+        finding = conclude_start(conversation, listing)
+        finding = finding or conclude_probe(probe, listing, choose_remedies(probe).no_list)
         has_other_api = finding.answer is Answer.UNKNOWN and candidate.status in (404, 405)
         cause = Inconclusive.NO_VERDICT if has_other_api else None
-        return replace(finding, fails_most_requests=listing.never_served, inconclusive=cause)
+        return replace(
+            finding, fails_most_requests=listing.never_served and not finding.is_measuring, inconclusive=cause
+        )
     # A stable without models is broken, and must not keep its fix from being tested.
     models = conversation.required_models(stable if stable.models else candidate)
     if not models:

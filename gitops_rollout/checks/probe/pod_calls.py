@@ -67,7 +67,8 @@ def probe_candidate(  # noqa: PLR0913  # half are keywords
 ) -> Finding:
     """Compare the candidate with the client's stable pod, or else with stable's recorded `answers`."""
     try:
-        result = _check_ports(client, answers, may_be_loading=may_be_loading)
+        may_be_starting = circumstances is not None and circumstances.may_be_starting
+        result = _check_ports(client, answers, may_be_loading=may_be_loading, may_be_starting=may_be_starting)
         result = result or _ask_questions(
             probe,
             client,
@@ -89,15 +90,18 @@ def probe_candidate(  # noqa: PLR0913  # half are keywords
     return replace(result, description=description, untested=client.mask(result.untested))
 
 
-def _check_ports(client: PodClient, answers: StableAnswers | None, *, may_be_loading: bool) -> Finding | None:
+def _check_ports(
+    client: PodClient, answers: StableAnswers | None, *, may_be_loading: bool, may_be_starting: bool
+) -> Finding | None:
     candidate = client.candidate
     # The questions test their own port, unless they may have to avoid its login.
     tested = candidate.port if candidate.engine_port in (0, candidate.port) else 0
     others = [port for port in candidate.client_ports if port.number != tested]
     recorded = answers.openPorts if answers else ()
     open_ports = _list_open_ports(client, client.stable) if client.stable and others else recorded
+    call = partial(_call_port, client, candidate)
     for port in others:
-        if port.name in open_ports and (found := check_port(port, partial(_call_port, client, candidate))):
+        if port.name in open_ports and (found := check_port(port, call, may_be_starting=may_be_starting)):
             remark = "it may still be loading. Add a readinessProbe"
             return (
                 Finding(Answer.UNKNOWN, f"{found}; {remark}", is_measuring=True) if may_be_loading else found

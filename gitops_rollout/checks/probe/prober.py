@@ -211,7 +211,8 @@ class Prober:
         target = finder.find(state.candidate or state.stable, turn)
         if target is None:
             raise NoTarget("the candidate has no Ready pod; give its step a replica")
-        may_be_loading = not target.proves_loaded and not _is_overdue(inputs, state)
+        is_overdue = _is_overdue(inputs, state)
+        may_be_loading = not target.proves_loaded and not is_overdue
         answers = next(
             (
                 found
@@ -242,7 +243,7 @@ class Prober:
 
                 proxy = self.find_proxy(inputs.key.namespace)
                 client = PodClient(stable, target, probe.timeout, key, run.cancelled, proxy=proxy)
-                circumstances = _find_circumstances(finder, stable, target, name)
+                circumstances = _find_circumstances(finder, stable, target, name, is_overdue=is_overdue)
                 if state.candidate is None:
                     blank = _blank_answers(state, name, probe)
                     run.keep(record_stable(probe, replace(client, stable=None), blank, circumstances))
@@ -279,20 +280,24 @@ def _has_pods_to_call(inputs: PlanInput, state: State) -> bool:
 
 
 def _find_circumstances(
-    finder: TargetFinder, stable: Target | None, target: Target, name: str
+    finder: TargetFinder, stable: Target | None, target: Target, name: str, *, is_overdue: bool
 ) -> Circumstances:
     state = finder.state
     specs = [finder.history[revision].text for revision in (state.stable, state.offered) if revision]
     earlier = undecided_result(state, name)
     has_crashed = earlier is not None and earlier.failsOnLogprobs
+    has_users = bool(state.published.traffic_percent or (state.candidate and not state.has_route))
+    # Waiting would prolong the errors of clients that a running stable could serve.
+    may_wait = not (has_users and stable) and not state.current_quiet_steps
     return Circumstances(
+        may_be_starting=state.candidate is not None and may_wait and not is_overdue,
         logprobs_risk="the engine has crashed on them" if has_crashed else find_logprobs_risk(*specs),
         has_stopped_stable=(state.runs_without_stable or not state.has_route)
         and not (state.lostStable or state.brokenStable),
         is_repeated=bool(state.current_quiet_steps),
         load_obstacle=find_load_obstacle(finder, stable_serves=stable is not None),
         error_limit=_choose_error_limit(state.accepted.parsed_policy),
-        has_users=bool(state.published.traffic_percent or (state.candidate and not state.has_route)),
+        has_users=has_users,
         shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
         has_approved_model=has_approved_model(finder.history, state),
         shares_cache=len(specs) > 1 and bool(find_shared_caches(*specs)),

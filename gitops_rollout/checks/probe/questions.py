@@ -33,6 +33,9 @@ QUESTIONS = (
 )
 """No prompt contains its answer, so an echo is wrong. Names and numbers are alike in many languages."""
 
+NAME_QUESTIONS = tuple(question for question in QUESTIONS if question.chat.split()[-1].istitle())
+"""Their subjects and answers are names, which come early in an answer, and in no other answer by chance."""
+
 SAME_PROMPT = 0.75
 """Another tokenizer counts at least this share of the tokens in plain English."""
 
@@ -40,6 +43,8 @@ _FACTS = (
     "The dog is called Biscuit. The ship sails to Lisbon. The cook grows tulips. The flag is purple. "
     "The captain plays the violin."
 )
+FACT_TOKENS = 30
+"""They precede every story."""
 RECALL_TOPIC = "recall"
 RECALL_QUESTIONS = (
     Question("What is the dog called?", "The dog is called", "biscuit"),

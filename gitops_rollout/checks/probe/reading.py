@@ -36,7 +36,7 @@ _STANDARDS = (
 """The grades that are good for stable and for the candidate. Each standard is applied by itself."""
 LONG_PROMPTS = (3000, 1200, 300)
 """In tokens. The next is tried if one does not fit a revision's context or the timeout."""
-_MAX_STALL_SECONDS = 10
+MAX_STALL_SECONDS = 10
 """How long a prompt may occupy stable. A server with one slot answers no client meanwhile."""
 _QUESTION_TOKENS = 30
 MIN_TOKENS = 16
@@ -76,6 +76,8 @@ class Reader:
     max_padding: int = field(default=0, init=False)
     padding: int = field(default=0, init=False)
     """The length of the long prompt that both revisions of the current model have read; else 0."""
+    reading_seconds: float = field(default=0, init=False)
+    """The time that the slower running revision took to read that prompt."""
     _first_tokens: list[float] = field(default_factory=list, init=False)
     """The seconds to the first token of a running stable, in the current model's answers."""
     _has_only_garbage: bool = field(default=False, init=False)
@@ -121,14 +123,16 @@ class Reader:
             return [size for size in LONG_PROMPTS if size <= self.max_padding] or [shortest]
         baseline = min(self._first_tokens, default=0)
         # A person may repeat the command, and the questions then come from the server's cache.
-        if baseline * longest / _QUESTION_TOKENS <= _MAX_STALL_SECONDS and not self.probe.is_standalone:
+        if baseline * longest / _QUESTION_TOKENS <= MAX_STALL_SECONDS and not self.probe.is_standalone:
             return LONG_PROMPTS
         # The cause may also be a queue or the network, which do not grow with the prompt. So try a short one.
         body = build_body(api, long_text(shortest, self.nonce) + QUESTIONS[0].prompt(api), MIN_TOKENS)
-        trial = self.ask(ProbeRequest("trial", api, padding=shortest), model, body, None).stable
+        pair = self.ask(ProbeRequest("trial", api, padding=shortest), model, body, None)
+        self._add_reading_time(pair)  # every long prompt begins with this one
+        trial = pair.stable
         seconds = self.probe.timeout if trial.ending is Ending.TIMED_OUT else trial.first_token
         per_token = (seconds - baseline) / shortest
-        paddings = [size for size in LONG_PROMPTS if size * per_token <= _MAX_STALL_SECONDS] or [shortest]
+        paddings = [size for size in LONG_PROMPTS if size * per_token <= MAX_STALL_SECONDS] or [shortest]
         if longest not in paddings:
             server = "the server" if trial.is_stand_in else "stable"
             self.warnings.append(f"{server} reads prompts slowly, so none had over {paddings[0]} tokens")
@@ -188,6 +192,8 @@ class Reader:
             )
             if pair.stable.first_token and has_clients:
                 self._first_tokens.append(pair.stable.first_token)
+            if story and not number:  # later questions find the story in a cache
+                self._add_reading_time(pair)
             stable, candidate = (grade_answer(reply, question, limit) for reply in pair)
             if self._hangs(pair, stable):
                 candidate = Grade.FAILED
@@ -213,6 +219,10 @@ class Reader:
         # A rollout also records a broken stable, because the candidate may be its repair.
         is_judged_alone = self.probe.is_standalone and not story
         return graded, is_alone and (is_judged_alone or not pair.stable.is_for_record)
+
+    def _add_reading_time(self, pair: Pair) -> None:
+        called = (reply for reply in pair if not reply.is_recorded)
+        self.reading_seconds += max((reply.first_token or reply.seconds for reply in called), default=0)
 
     def _hangs(self, pair: Pair, stable: Grade) -> bool:
         is_quick = stable in SOUND and pair.stable.seconds * self.probe.max_ratio < self.probe.timeout / 4

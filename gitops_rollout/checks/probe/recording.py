@@ -16,7 +16,9 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.checks.probe.client_defaults import DEFAULTS_REQUEST, describe_defaults
 from gitops_rollout.checks.probe.conversation import (
     MAX_MODELS,
+    UNRECORDED,
     Call,
+    Note,
     Send,
     built_in_requests,
     describe_problem,
@@ -64,13 +66,21 @@ class Recorder:
     _refused_fields: dict[str, set[str]] = field(default_factory=dict, init=False)
 
     def send(self, call: Call, same_call: Call) -> Pair:
+        if call.note:
+            self._add_note(_identify(call), call.note)
+            return Pair(Reply(), Reply())
         pair = self.call_stable(call, replace(same_call, is_for_stable=True))
-        if call.is_read:
-            self._add_reading(call, pair.stable)
-        elif call.request is not None:
-            self._add_reply(_identify(call), call.request, pair.stable)
+        if call.request is not None and call.request.name != UNRECORDED:
+            if call.is_read:
+                self._add_reading(call, pair.stable)
+            else:
+                self._add_reply(_identify(call), call.request, pair.stable)
         self._reports.update((report.model, report) for report in pair.stable.reports)
         return Pair(replace(pair.stable, is_for_record=True), pair.candidate)
+
+    def _add_note(self, identity: str, note: Note) -> None:
+        reading = self._readings.get(identity) or RecordedReading(identity)
+        self._readings[identity] = replace(reading, forms=(*reading.forms, f"{note.test}:{note.value}"))
 
     def _add_reply(self, identity: str, request: ProbeRequest, reply: Reply) -> None:
         if reply.refused_field:
@@ -188,7 +198,14 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
         )
         return Pair(stable, pair.candidate)
 
-    return send
+    def send_or_recall(stable_call: Call, candidate_call: Call) -> Pair:
+        if stable_call.note is None:
+            return send(stable_call, candidate_call)
+        reading = readings.get(_identify(stable_call))
+        values = dict(form.partition(":")[::2] for form in (reading.forms if reading else ()))
+        return Pair(*[Reply(is_recorded=True, recorded_form=values.get(stable_call.note.test, ""))] * 2)
+
+    return send_or_recall
 
 
 def _replay_refusal(

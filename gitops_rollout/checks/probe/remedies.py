@@ -17,8 +17,10 @@ class Remedies(NamedTuple):
     no_list: str
     too_few_answers: str
     nothing_to_compare: str
+    not_started: str
 
 
+EARLY_READINESS = "its readiness probe probably passes before the engine can answer"
 _NETWORK = (
     "run the service in the cluster, and let network policies admit it to the pod's port, "
     "also its own (in the chart: networkPolicy.extraEgress)"
@@ -34,6 +36,7 @@ _IN_ROLLOUT = Remedies(
     no_list="repair stable, or remove the probe if it has no OpenAI-style API",
     too_few_answers="raise the probe's timeout if the pods are busy, or else abort or pass the check",
     nothing_to_compare="there is no answer of stable to compare",
+    not_started=EARLY_READINESS,
 )
 _STANDALONE = Remedies(
     no_key="check the API key",
@@ -45,6 +48,7 @@ _STANDALONE = Remedies(
     no_list="check that the server still runs",
     too_few_answers="raise the probe's timeout if the servers are busy",
     nothing_to_compare="check the weights and the chat template",
+    not_started="if it is still starting, add --wait 10m",
 )
 
 

@@ -107,6 +107,8 @@ class Reply:
     refused_field: str = ""
     """A field of the request that the server does not support."""
     retry_after: float = 0
+    choices: int = 0
+    """The number of choices in a whole answer. Only the first is read."""
 
     @property
     def answer(self) -> ScoredAnswer:
@@ -145,7 +147,8 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
         data = [(time, line[5:].strip()) for time, line in lines if line.startswith("data:")]
         events = [(time, mapping(parse_json(event))) for time, event in data]
         is_done = any(event == "[DONE]" for _, event in data)
-        reply = replace(reply, logprobs=read_answer([event for _, event in events] or [document], ""))
+        logprobs = read_answer([event for _, event in events] or [document], "")
+        reply = replace(reply, logprobs=logprobs, choices=len(sequence(at(document, "choices"))))
         return _parse_generation(reply, events or [(0, mapping(document))], is_done=is_done)
     # Rerankers return `results`, or a bare list.
     entries = sequence(document) or sequence(at(document, "data")) or sequence(at(document, "results"))

@@ -5,13 +5,13 @@ has returned them, and a revision that fails on them gets the same prompts witho
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from gitops_rollout.api.policy.probe import Api, Expectation, ProbeRequest
-from gitops_rollout.checks.probe.conversation import Call, Conversation
+from gitops_rollout.checks.probe.conversation import Conversation
 from gitops_rollout.checks.probe.distance import REFUSED, ScoredAnswer
 from gitops_rollout.checks.probe.form import EXCEEDS_CONTEXT
-from gitops_rollout.checks.probe.replies import Ending, Pair, Reply, describe_fault
+from gitops_rollout.checks.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.checks.probe.scored_prompts import PROMPTS, Prompt, build_body
 
 FIRST, REPEATED = SCORED_REQUESTS = ("log-probabilities", "log-probabilities again")
@@ -88,7 +88,7 @@ class AnswerCollector:
         """Find out whether the candidate refuses only this shape, and whether stable does too."""
         body = build_body(self.api, PROMPTS[0], with_logprobs=False)
         request = ProbeRequest("sign of life", self.api)
-        last = self.conversation.send_once(request, self.model, body, None, spares_stable=True).candidate
+        last = self.conversation.send_to_candidate(request, self.model, body, None)
         if _describe(last):
             self.fault = _describe(last)
             self.has_crashed = may_have_crashed and not 400 <= last.status < 500
@@ -121,16 +121,12 @@ class AnswerCollector:
     def _send_to_candidate(self, prompt: Prompt, *, with_logprobs: bool) -> Reply:
         body = build_body(self.api, prompt, with_logprobs=with_logprobs)
         request = ProbeRequest(FIRST, self.api)
-        send = self.conversation.send_once
-        return send(request, self.model, body, PROMPTS.index(prompt), spares_stable=True).candidate
+        return self.conversation.send_to_candidate(request, self.model, body, PROMPTS.index(prompt))
 
     def _send_to_stable(self, name: str, prompt: Prompt, *, with_logprobs: bool) -> Reply:
-        def send(stable_call: Call, same_call: Call) -> Pair:
-            return self.conversation.send(stable_call, same_call if self.is_for_record else Call(Api.MODELS))
-
         body = build_body(self.api, prompt, with_logprobs=with_logprobs)
-        ask = replace(self.conversation, send=send).send_once
-        return ask(ProbeRequest(name, self.api), self.model, body, PROMPTS.index(prompt)).stable
+        request = ProbeRequest(name, self.api)
+        return self.conversation.send_to_stable(request, self.model, body, PROMPTS.index(prompt))
 
 
 def _lacks_time_or_room(reply: Reply) -> bool:

@@ -68,11 +68,11 @@ def find_drift(stable: Vectors, candidate: Vectors) -> Drift | None:
     if stable.length != candidate.length:
         return Drift(f"length {candidate.length} instead of {stable.length}")
     sketches = zip(stable.sketches, candidate.sketches, strict=False)
-    similarities = [_cosine(_parse(first), _parse(second)) for first, second in sketches]
+    similarities = [_cosine(parse_sketch(first), parse_sketch(second)) for first, second in sketches]
     if (worst := min(similarities, default=1)) < _MIN_TEXT_SIMILARITY:
         return Drift(f"cosine similarity about {worst:.2f}", similarities.index(worst))
-    old = _parse(stable.sketch)
-    new = _parse(candidate.sketch)
+    old = parse_sketch(stable.sketch)
+    new = parse_sketch(candidate.sketch)
     if (similarity := _cosine(old, new)) < _MIN_SIMILARITY:
         return Drift(f"cosine similarity about {similarity:.2f}")
     scale = math.hypot(*new) / math.hypot(*old)
@@ -81,7 +81,7 @@ def find_drift(stable: Vectors, candidate: Vectors) -> Drift | None:
 
 def find_score_drift(stable: Vectors, candidate: Vectors) -> Drift | None:
     """Compare order and scale, because clients sort by the scores and also cut them at a threshold."""
-    pairs = [*zip(_parse(stable.sketch), _parse(candidate.sketch), strict=False)]
+    pairs = [*zip(parse_sketch(stable.sketch), parse_sketch(candidate.sketch), strict=False)]
     span = max(old for old, _ in pairs) - min(old for old, _ in pairs)
     for (old, new), (other_old, other_new) in combinations(pairs, 2):
         leads = (old - other_old, new - other_new)
@@ -95,7 +95,7 @@ def find_score_drift(stable: Vectors, candidate: Vectors) -> Drift | None:
 
 
 def best_document(scores: Vectors) -> int:
-    values = _parse(scores.sketch)
+    values = parse_sketch(scores.sketch)
     return values.index(max(values))
 
 
@@ -140,5 +140,5 @@ def _format(values: Sequence[float], digits: int = 3) -> str:
     return " ".join(f"{value:.{digits}g}" for value in values)
 
 
-def _parse(sketch: str) -> list[float]:
+def parse_sketch(sketch: str) -> list[float]:
     return [*map(float, sketch.split())]

@@ -165,6 +165,8 @@ class Finding:
     """Whether the probe is undecided because a request for log-probabilities has ended the engine."""
     uncompared: tuple[tuple[str, str], ...] = field(default=(), kw_only=True, compare=False)
     """Stable's models whose answers the probe has not compared, each with the reason."""
+    left_out: tuple[tuple[str, str], ...] = field(default=(), kw_only=True, compare=False)
+    """The probe's tests that could not fire, each with the reason. Unlike `untested`, they need no merge."""
     is_forbidden: bool = field(default=False, kw_only=True, compare=False)
     """Whether the answer is unknown because the account lacks a permission."""
     is_outage: bool = field(default=False, kw_only=True, compare=False)

@@ -16,7 +16,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.check_entries import CheckSpec
 from gitops_rollout.api.policy.derivation import with_check_defaults
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
-from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
+from gitops_rollout.api.policy.probe import Api, Probe
 from gitops_rollout.api.policy.soak import FULL_AUTO_SECONDS
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.starvation import has_timed_out
@@ -42,7 +42,6 @@ BEFORE = 900
 GIVE_UP_SECONDS = 4 * 3600
 """A rollout that has not ended after this time counts as undecided."""
 PROBE = Probe(max_ratio=STRICT_PROBE["maxRatio"])
-_LOAD_REQUEST = ProbeRequest("load", Api.COMPLETIONS, '{"prompt": "one"}')
 DEADLINE = BUILT_IN_POLICY.timeouts.progress
 MISTAKES, CANCELLED, CLIENT_TIMEOUT = 0.02, 0.03, 120
 STEP_SECONDS, PREFILL_SHARE = 0.015, 0.7
@@ -60,6 +59,7 @@ class Fault(Enum):
     """No counter sees the request."""
 
 
+_SERVED = Reply(seconds=0.5, content="So.")
 _PROBE_REPLIES = {
     Fault.SERVER_ERROR: Reply(status=500),
     Fault.REFUSAL: Reply(status=400),
@@ -201,7 +201,7 @@ class Rollout:
         for _ in range(3):
             found = run_probe(PROBE, self._send_probe)
             if found.answer is Answer.YES and self.is_auto:
-                found = run_load(_LOAD_REQUEST, self._send_load, timeout=PROBE.timeout, limit=0.01)
+                found = run_load(Api.COMPLETIONS, self._send_load, timeout=PROBE.timeout, limit=0.01)
             if found.answer is not Answer.NO:
                 break
         return found
@@ -211,7 +211,7 @@ class Rollout:
             f"{self.random.getstate()[1][:4]} {next(self._batches)}"
         )  # the traffic stays the same
         fails = (random.random() < self.candidate.share for _ in calls)
-        return [_PROBE_REPLIES[self.candidate.fault] if failed else Reply(seconds=0.5) for failed in fails]
+        return [_PROBE_REPLIES[self.candidate.fault] if failed else _SERVED for failed in fails]
 
     def _send_probe(self, call, _):
         if call.api is Api.MODELS:

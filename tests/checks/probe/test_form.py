@@ -146,7 +146,7 @@ def test_slow_engine_that_never_ends_its_reasoning_is_reported():
 
 
 def test_lack_of_time_does_not_pass_a_suspect():
-    budget = iter(range(16 + 2 * 8 + 1))  # the shapes go to each revision in turn
+    budget = iter(range(16 + 2 * 8 + 10 + 2))  # the shapes, to each revision in turn; trials and stories
 
     def send(*calls):
         if next(budget, None) is None:

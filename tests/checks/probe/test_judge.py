@@ -93,6 +93,7 @@ def test_a_thousand_adapters_get_few_requests():
     long_prompt = 1 + 4 + 1  # the first measures stable's speed, and the last needs the beginning
     counted = 4
     form += 4 * (2 * 8 + 1)  # the shapes, to each revision in turn, and the defaults
+    form += 7  # the trials of the first model
     assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + long_prompt + counted + form)
 
 

@@ -24,7 +24,8 @@ def test_good_candidate_passes(name):
     stable, candidate = GOOD[name]
     for baseline, stops_first in ((stable, False), (stable, True), (None, False)):
         result = probe_models(baseline, candidate, 1, stops_first=stops_first)
-        assert (result.answer, "not compar" in result.description) == (Answer.YES, False), result
+        is_guard = name == "guard model" and baseline is not None  # neither revision answers a question
+        assert (result.answer, "not compar" in result.description) == (Answer.YES, is_guard), result
 
 
 @pytest.mark.parametrize("stops_first", [False, True])
@@ -114,12 +115,11 @@ def probe_within(pairs, stable, candidate):
     return run_probe(Probe(), send)
 
 
-def test_good_model_gets_twenty_five_generating_requests():
+def test_good_model_gets_few_generating_requests():
     shapes = 2 * 8  # to each revision in turn
-    assert (
-        probe_within(2 + 16 + shapes + 1, CHAT, CHAT).description
-        == "the candidate lists 1 model, answers for 1"
-    )
+    trials = 10  # to the candidate alone
+    result = probe_within(2 + 16 + shapes + trials + 2, CHAT, CHAT)
+    assert result.description.startswith("the candidate lists 1 model, answers for 1; left out: ")
 
 
 def test_lack_of_time_neither_holds_good_adapters_nor_passes_a_suspect():

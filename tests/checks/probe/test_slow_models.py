@@ -36,11 +36,14 @@ class SlowPods:
     tokens_a_second: float
     timeout: float
     seconds: float = 0
+    extra_seconds: float = 0
+    """The part that tests with a budget of their own have taken."""
     draw: Random = field(default_factory=lambda: Random(1))
 
     def send(self, _, call):
         if _is_out_of_time(call, self.seconds):
             raise Stopped
+        self.extra_seconds = max(self.extra_seconds, call.extra_seconds)
         replies = connect(self.stable, self.candidate, self.draw)(call, call)
         pair = Pair(*(self.delay(reply, call) for reply in replies))
         self.seconds += max(reply.seconds for reply in pair)
@@ -79,7 +82,8 @@ def test_slow_model_passes_against_itself(name, speed, timeout, stops_first):
 def test_ten_tokens_a_second_use_at_most_half_of_the_probes_time(name):
     pods = SlowPods(SOUND[name], SOUND[name], 10, 30)
     pods.probe()
-    assert pods.seconds <= 300
+    assert pods.seconds - pods.extra_seconds <= 300
+    assert pods.extra_seconds <= 120
 
 
 def test_longer_timeout_does_not_delay_the_verdict_on_garbage():

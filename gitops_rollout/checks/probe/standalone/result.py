@@ -7,6 +7,7 @@ from typing import cast
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.markdown import code_span
+from gitops_rollout.checks.probe.left_out import LeftOut
 from gitops_rollout.planner.state.facts import Distance, Sample
 
 MAX_SHOWN_ANSWERS = 5
@@ -25,16 +26,6 @@ class ProbeVerdict(StrEnum):
     UNKNOWN = "unknown"
 
 
-class OptionalTest(StrEnum):
-    LOAD_TEST = "loadTest"
-    IDLE_MODELS = "idleModels"
-    LOGPROBS = "logprobs"
-    LONG_PROMPTS = "longPrompts"
-    JSON_SCHEMA = "jsonSchema"
-    COMPARISON = "comparison"
-    REQUESTS = "requests"
-
-
 _NEXT_STEPS = {
     ProbeVerdict.PASSED: "Move traffic in steps, and watch errors and latency.",
     ProbeVerdict.FAILED: "Keep clients off this server, fix the cause above, and probe it again.",
@@ -43,28 +34,6 @@ _NEXT_STEPS = {
     ProbeVerdict.UNKNOWN: "This is no pass. Remove the cause above, and probe again.",
 }
 _OTHER_WEIGHTS = " To declare another model, add --set 'answerChanges: [otherWeights]'."
-_TITLES = {
-    OptionalTest.LOAD_TEST: "the load test",
-    OptionalTest.IDLE_MODELS: "models that are not loaded",
-    OptionalTest.LOGPROBS: "the comparison of token probabilities",
-    OptionalTest.LONG_PROMPTS: "the comparison of answers after long prompts",
-    OptionalTest.JSON_SCHEMA: "requests with a JSON schema",
-    OptionalTest.COMPARISON: "every comparison",
-    OptionalTest.REQUESTS: "the comparison of your requests",
-}
-
-
-@dataclass(frozen=True, slots=True)
-class LeftOut:
-    """A test that did not run."""
-
-    test: OptionalTest
-    reason: str
-    option: str = ""
-    """The option that makes it run."""
-
-    def __str__(self) -> str:
-        return f"{_TITLES[self.test]}: {self.reason}" + (self.option and f" (add {self.option})")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,8 +13,9 @@ from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, Prob
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.checks.probe.circumstances import Circumstances
 from gitops_rollout.checks.probe.client import PodClient
-from gitops_rollout.checks.probe.conversation import Call, Send, Stopped, rejects_api
+from gitops_rollout.checks.probe.conversation import UNRECORDED, Call, Send, Stopped, rejects_api
 from gitops_rollout.checks.probe.judge import run_probe
+from gitops_rollout.checks.probe.left_out import LeftOut, OptionalTest
 from gitops_rollout.checks.probe.pod_calls import OUT_OF_TIME, draw_nonce
 from gitops_rollout.checks.probe.rate_limit import RateLimited
 from gitops_rollout.checks.probe.recording import Recorder, replay_stable
@@ -27,7 +28,7 @@ from gitops_rollout.checks.probe.standalone.recording_file import (
     read_recording,
     write_recording,
 )
-from gitops_rollout.checks.probe.standalone.result import LeftOut, OptionalTest, ProbeResult, ProbeVerdict
+from gitops_rollout.checks.probe.standalone.result import ProbeResult, ProbeVerdict
 from gitops_rollout.checks.probe.standalone.risks import Risks, find_risks
 from gitops_rollout.checks.probe.standalone.servers import (
     Server,
@@ -46,7 +47,7 @@ from gitops_rollout.planner.state.timestamps import format_timestamp
 _POLL_SECONDS = 2
 _ADDRESS = re.compile(r"localhost|[0-9.]{7,15}|([\w.-]+|\[[0-9a-f:]+\]):[0-9]+(/.*)?", re.IGNORECASE)
 _RISKY = "--risky-requests"
-_MAY_BE_REFUSED = (*SCORED_REQUESTS, "vectors", "context")
+_MAY_BE_REFUSED = (*SCORED_REQUESTS, "vectors", "context", UNRECORDED)
 """The requests with shapes or lengths that a sound server need not take."""
 
 
@@ -101,15 +102,15 @@ class _Run:
         self.stable = build_target(plan.stable, "stable") if isinstance(plan.stable, Server) else None
         self.recording = read_recording(plan.stable) if isinstance(plan.stable, Path) else None
         self.risks = Risks()
+        self.deadline = time.monotonic() + plan.wait
         if plan.record is not None:
             check_destination(plan.record)
 
     def finish(self) -> ProbeResult:
         plan = self.plan
-        deadline = time.monotonic() + plan.wait
-        self.candidate, listed = self._connect(self.candidate, deadline)
+        self.candidate, listed = self._connect(self.candidate)
         if self.stable:
-            self.stable, listed = self._connect(self.stable, deadline)
+            self.stable, listed = self._connect(self.stable)
         self._watch(None).check_models(self.recording.answers.models if self.recording else listed)
         if plan.record is not None and plan.stable is None:
             return self._record(plan.record)
@@ -123,7 +124,7 @@ class _Run:
         stable = url_of(self.stable) if self.stable else str(self.plan.stable or "")
         return ProbeResult(verdict=verdict, summary=summary, candidate=url_of(self.candidate), stable=stable)
 
-    def _connect(self, target: Target, deadline: float) -> tuple[Target, Sequence[str]]:
+    def _connect(self, target: Target) -> tuple[Target, Sequence[str]]:
         """Wait for a server's list of models, and learn which requests it may get. Raises Unreachable."""
         self.plan.on_progress(f"connecting to {url_of(target)}")
         while True:
@@ -136,7 +137,7 @@ class _Run:
                 check_listing(target, listing)
                 break
             except Unreachable as error:
-                if not error.may_be_starting or time.monotonic() >= deadline:
+                if not error.may_be_starting or time.monotonic() >= self.deadline:
                     raise
             time.sleep(_POLL_SECONDS)
         risks = Risks() if self.plan.takes_risks else find_risks(listing, lambda api: self._get(target, api))
@@ -198,14 +199,7 @@ class _Run:
     def _ask(self, probe: Probe, send: Send, watch: Watch, circumstances: Circumstances) -> ProbeResult:
         """Raises Unreachable if a server has gone meanwhile, unless the result blames it."""
         try:
-            finding = run_probe(
-                probe,
-                send,
-                nonce=draw_nonce(),
-                circumstances=circumstances,
-                send_batch=watch.send_batch,
-                on_stage=watch.begin,
-            )
+            finding = self._probe_once_started(probe, send, watch, circumstances)
         except Stopped:
             finding = OUT_OF_TIME
         except KeyboardInterrupt:
@@ -224,6 +218,22 @@ class _Run:
             distances=tuple(replace(each, model=mask(each.model)) for each in finding.distances),
             left_out=tuple(self._list_left_out(watch, finding)),
         )
+
+    def _probe_once_started(
+        self, probe: Probe, send: Send, watch: Watch, circumstances: Circumstances
+    ) -> Finding:
+        while True:
+            finding = run_probe(
+                probe,
+                send,
+                nonce=draw_nonce(),
+                circumstances=replace(circumstances, may_be_starting=time.monotonic() < self.deadline),
+                send_batch=watch.send_batch,
+                on_stage=watch.begin,
+            )
+            if not finding.is_measuring or finding.fails_on_logprobs:
+                return finding
+            time.sleep(_POLL_SECONDS)
 
     def _describe_interruption(self, watch: Watch) -> ProbeResult:
         *finished, current = [*map(str, watch.stages)] or ["the list of models"]
@@ -249,6 +259,7 @@ class _Run:
         idle = [watch.client.mask(excerpt(name)) for name in watch.idle if not self.probe.ignores(name)]
         if idle and not plan.loads_models:
             yield LeftOut(OptionalTest.IDLE_MODELS, first_few(idle, 10), "--load-models")
+        yield from (LeftOut(OptionalTest(test), watch.client.mask(why)) for test, why in finding.left_out)
         if not self.probe.load_test:
             yield LeftOut(OptionalTest.LOAD_TEST, "it could slow down clients", "--load-test")
 

@@ -219,6 +219,17 @@ def test_a_rate_limit_that_lasts_is_unknown(compare, served):
     assert (verdict, "keeps answering with status 429" in summary) == ("unknown", True)
 
 
+@pytest.mark.parametrize(("options", "verdict"), [((), "failed"), (("--wait", "1m"), "passed")])
+def test_wait_also_covers_a_server_that_lists_its_model_before_it_answers(
+    probe, start, monkeypatch, options, verdict
+):
+    monkeypatch.setattr("gitops_rollout.checks.probe.standalone.run._POLL_SECONDS", 0)
+    numbers = count()
+    late = Chat(intercept=lambda _: next(numbers) < 8 and refuse(503, "compiling"))
+    result = probe(start(late), *options, "-o", "json").json
+    assert (result["verdict"], "--wait" in result["summary"]) == (verdict, not options)
+
+
 @slow
 def test_the_client_waits_as_long_as_the_server_asks(probe, start):
     times = []

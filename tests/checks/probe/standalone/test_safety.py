@@ -5,6 +5,7 @@ import json
 import pytest
 
 from gitops_rollout.checks.probe import reading
+from gitops_rollout.checks.probe.left_out import NOT_SHOWN
 from tests.servers.engine import Engine
 from tests.servers.other_engines import Ollama, SGLang
 
@@ -19,6 +20,12 @@ def sglang(path, algorithm):
     info = json.dumps({"is_generation": True})
     pages = {"/model_info": (200, info), path: (200, json.dumps({"speculative_algorithm": algorithm}))}
     return {"owner": "sglang", "pages": pages}
+
+
+def list_spared(ended):
+    """The stand-in ignores every option, so many tests that were sent are listed too."""
+    unsent = (each["test"] for each in ended.json["leftOut"] if each["reason"] != NOT_SHOWN)
+    return [test for test in unsent if test in (*BOTH, "loadTest")]
 
 
 def list_unsent(engine):
@@ -59,11 +66,11 @@ def test_requests_that_have_crashed_an_engine_need_an_option(probe, serve, engin
         "recorded": (url, "--record", "before.json"),
     }[role]
     ended = probe(*arguments, "-o", "json")
-    assert (ended.code, list_unsent(server), ended.left_out) == (0, spared, [*spared, "loadTest"])
+    assert (ended.code, list_unsent(server), list_spared(ended)) == (0, spared, [*spared, "loadTest"])
     if role == "recorded":
-        assert probe(other, "--against", "before.json", "-o", "json").left_out == [*spared, "loadTest"]
+        assert list_spared(probe(other, "--against", "before.json", "-o", "json")) == [*spared, "loadTest"]
     ended = probe(*arguments, "-o", "json", "--risky-requests")
-    assert (ended.code, list_unsent(server), ended.left_out) == (0, [], ["loadTest"])
+    assert (ended.code, list_unsent(server), list_spared(ended)) == (0, [], ["loadTest"])
 
 
 @pytest.mark.parametrize("options", [(), ("--risky-requests",)])
@@ -77,7 +84,7 @@ def test_only_the_option_sends_a_load_and_never_to_stable(probe, serve):
     stable = Engine()
     candidate = Engine()
     arguments = (serve(candidate), "--against", serve(stable))
-    assert (probe(*arguments).code, len(candidate.received) < 100) == (0, True)
+    assert (probe(*arguments).code, len(candidate.received) < 120) == (0, True)
     assert "load test: 0 of 300 requests failed" in probe(*arguments, "--load-test").out
     assert len(stable.received) < 200
 
@@ -105,10 +112,10 @@ def test_the_option_loads_idle_models_but_evicts_none_of_stable(probe, serve):
 def test_a_recorded_server_that_reads_slowly_gets_no_long_prompt_nor_does_its_successor(
     probe, serve, monkeypatch
 ):
-    monkeypatch.setattr(reading, "_MAX_STALL_SECONDS", -1000)
+    monkeypatch.setattr(reading, "MAX_STALL_SECONDS", -1000)
     engines = Engine(), Engine()
     assert "reads prompts slowly" in probe(serve(engines[0]), "--record", "before.json").out
-    monkeypatch.setattr(reading, "_MAX_STALL_SECONDS", 10)
+    monkeypatch.setattr(reading, "MAX_STALL_SECONDS", 10)
     assert "longPrompts" in probe(serve(engines[1]), "--against", "before.json", "-o", "json").left_out
     for engine in engines:
         assert 250 < max(len(json.dumps(body).split()) for _, body, _ in engine.received) < 500
