@@ -27,6 +27,8 @@ from gitops_rollout.checks.probe.scored_prompts import (
     LENGTH_PAIRS,
     PROMPTS,
     SCRIPT_PROMPT,
+    STOP_PROMPT,
+    STOP_SEQUENCES,
     Prompt,
     Shape,
 )
@@ -248,6 +250,8 @@ def _list_ignored_input(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iter
         if old is not None and new is not None and old >= _MIN_GROWTH and new < old * _SAME_GROWTH:
             counts = f"a longer one adds {max(0, new)} prompt_tokens instead of {old}"
             yield _IgnoredInput(full, f"drops {_HISTORIES[full.shape]} ({counts})")
+    if _runs_past_stop(stable.get(STOP_PROMPT), candidate.get(STOP_PROMPT)):
+        yield _IgnoredInput(STOP_PROMPT, "ignores stop sequences")
 
 
 def _list_suspicions(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iterator[str]:
@@ -281,3 +285,10 @@ def _is_garbled_alone(old: ScoredAnswer | None, new: ScoredAnswer | None) -> boo
 def _count_growth(answers: ScoredAnswers, brief: Prompt, full: Prompt) -> int | None:
     counts = [answer.prompt_tokens if answer else 0 for answer in map(answers.get, (brief, full))]
     return counts[1] - counts[0] if min(counts) >= _MIN_COUNT else None
+
+
+def _runs_past_stop(old: ScoredAnswer | None, new: ScoredAnswer | None) -> bool:
+    if not old or not new or not old.sample:
+        return False
+    # Some engines stop in time, but keep the sequence.
+    return new.sample.startswith(tuple(f"{old.sample}{stop} " for stop in STOP_SEQUENCES))

@@ -2,7 +2,8 @@
 
 The candidate is tried first, and one kept trial settles a promise. After a broken one, stable must keep the
 promise twice and never break it, or else the test is left out. The candidate has then lost the promise if it
-breaks it four times before it keeps it twice.
+breaks it four times before it keeps it twice. Against a record, it is tried only on the promises that stable
+has kept.
 """
 
 from collections import Counter
@@ -122,8 +123,7 @@ class PromiseComparer:
             circumstances.logprobs_risk or circumstances.spares_schema
         ):
             return "unusual requests may crash this engine"
-        # Only the candidate can serve now, so it gets no option that stable has not survived.
-        if promise in OPTIONS and conversation.listed[0].is_recorded:
+        if conversation.listed[0].is_recorded:
             recorded = conversation.recall(self.model, promise.test)
             return NO_RECORD if recorded is None else "" if recorded else NOT_SHOWN
         return ""
@@ -131,30 +131,23 @@ class PromiseComparer:
     def _compare(self, promise: Promise) -> Finding | None:
         conversation = self.conversation
         results: Counter[Result] = Counter()
-        stable_keeps: bool | None = None
+        stable_keeps = True
         for number in range(len(trials.SUBJECTS)):
             result = self._candidate.run(promise.trial, number)
             results[result] += 1
             if result is Result.BROKEN and results[result] == 1:
                 self.is_suspicious = True
-                stable_keeps = self._ask_stable(promise)
+                stable_keeps = conversation.listed[0].is_recorded or self._is_kept_by_stable(promise)
             is_cleared = results[Result.KEPT] >= (_KEPT if results[Result.BROKEN] else 1)
-            is_void = results[Result.UNCLEAR] == results.total() >= _UNCLEAR or stable_keeps is False
+            is_void = results[Result.UNCLEAR] == results.total() >= _UNCLEAR or not stable_keeps
             if is_cleared or is_void or results[Result.BROKEN] >= _BROKEN:
                 break
         self.is_suspicious = False
         if results[Result.BROKEN] >= _BROKEN:
-            return self._report(promise, is_proven=bool(stable_keeps))
+            return self._report(promise)
         if not is_cleared:
-            conversation.left_out[promise.test] = NOT_SHOWN if stable_keeps is False else _NO_EFFECT
+            conversation.left_out[promise.test] = _NO_EFFECT if stable_keeps else NOT_SHOWN
         return None
-
-    def _ask_stable(self, promise: Promise) -> bool | None:
-        """Return whether stable keeps a promise; None if an earlier release has recorded it."""
-        if not self.conversation.listed[0].is_recorded:
-            return self._is_kept_by_stable(promise)
-        recorded = self.conversation.recall(self.model, promise.test)
-        return None if recorded is None else bool(recorded)
 
     def _is_kept_by_stable(self, promise: Promise) -> bool:
         results: Counter[Result] = Counter()
@@ -164,12 +157,9 @@ class PromiseComparer:
                 return False
         return True
 
-    def _report(self, promise: Promise, *, is_proven: bool) -> Finding | None:
+    def _report(self, promise: Promise) -> Finding | None:
         subject = f"{self.served.api} of {excerpt(self.model)}"
         breach = f"the candidate {promise.breach}"
-        if not is_proven:
-            self.changes.append(f"{subject}: {breach}, and stable's record does not show whether stable does")
-            return None
         if promise in OPTIONS:
             self.changes.append(f"{subject}, unlike stable: {breach}")
             return None

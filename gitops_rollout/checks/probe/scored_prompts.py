@@ -13,8 +13,8 @@ from gitops_rollout.api.policy.probe import Api
 MAX_TOKENS = 8
 """Rounding makes longer answers diverge, as it differs between GPUs and batches."""
 TOP = 5
-_STOP_SEQUENCES = (" of Spain", ",")
-"""They show that a server takes the field. Whether it stops is the subject of `trials`."""
+STOP_SEQUENCES = (" of Spain", ",")
+"""They fire only with one wording, unlike those of `trials`. But a record of release 0.6.0 has no others."""
 
 
 class Shape(StrEnum):
@@ -100,6 +100,7 @@ _TOOL_RESULT = Prompt(
     history=(("tool", _ORDER),),
     fact="Denver",
 )
+STOP_PROMPT = Prompt("What is the capital of Spain?", "The capital of Spain", shape=Shape.STOP)
 SCRIPT_PROMPT = Prompt("今天天气很好。🙂 Привет", "Привет 🙂 今天天气", shape=Shape.SCRIPT)
 LENGTH_PAIRS = ((_BRIEF_SYSTEM, _FULL_SYSTEM), (_BRIEF_TURNS, _FULL_TURNS), (_BRIEF_TURNS, _TOOL_RESULT))
 """In each pair, the second prompt has more tokens only if its history reaches the model."""
@@ -118,7 +119,7 @@ PROMPTS = (
     _BRIEF_TURNS,
     _FULL_TURNS,
     _TOOL_RESULT,
-    Prompt("What is the capital of Spain?", "The capital of Spain", shape=Shape.STOP),
+    STOP_PROMPT,
     SCRIPT_PROMPT,
     Prompt("Describe the sea in five words.", "That morning, the sea was", shape=Shape.PARTS),
     Prompt("What did the captain hide, and where?", "The captain had hidden", is_long=True),
@@ -134,7 +135,7 @@ def build_body(api: Api, prompt: Prompt, *, with_logprobs: bool = True) -> Objec
     content = (_DIARY if prompt.is_long else "") + prompt.question(api)
     body: Object = {"temperature": 0, "max_tokens": MAX_TOKENS}
     if prompt.shape is Shape.STOP:
-        body["stop"] = [*_STOP_SEQUENCES]
+        body["stop"] = [*STOP_SEQUENCES]
     if prompt.shape is Shape.SCRIPT:  # a stream must not split a character
         body |= {"stream": True, "stream_options": {"include_usage": True}}
     if api is not Api.CHAT:

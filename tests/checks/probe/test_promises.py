@@ -115,17 +115,14 @@ def test_engine_at_risk_gets_no_request_for_several_choices():
     assert ("choices" in dict(result.left_out), any("n" in body for body in bodies)) == (True, False)
 
 
-def test_record_of_an_earlier_release_leaves_a_broken_promise_to_a_person():
+def test_record_of_an_earlier_release_leaves_the_trials_out():
     probe = Probe(compare_answers=True)
     answers = record(Writer(), probe)
     readings = tuple(reading for reading in answers.readings if "stop:1" not in reading.forms)
-
-    def judge(candidate):
-        return run_probe(probe, replay_stable(replace(answers, readings=readings), connect(None, candidate)))
-
-    sound, ignores = judge(Writer()), judge(Writer(**ignoring("stop")))
-    assert (sound.answers_changed, {"seed", "fullContext"} <= dict(sound.left_out).keys()) == (False, True)
-    assert (ignores.answer, ignores.answers_changed) == (Answer.YES, True)
+    send = replay_stable(replace(answers, readings=readings), connect(None, Writer(**ignoring("seed"))))
+    result = run_probe(probe, send)
+    assert (result.answer, result.answers_changed) == (Answer.YES, False)
+    assert {"stop", "seed", "fullContext"} <= dict(result.left_out).keys()
 
 
 def test_garbage_after_a_system_message_needs_a_merge_although_the_mean_distance_is_small():
