@@ -29,7 +29,7 @@ def open_uncommitted(stack: ExitStack, reader: SideReader, root: Path, folder: s
     new = replace(reader.open(stack, str(root), folder), tree=tree)
     if commit := ask_checkout(root, "rev-parse", "--verify", "--quiet", "HEAD"):
         old = replace(reader.open(stack, commit, folder), prefix="HEAD:")
-        paths = new.paths if folder else (*new.paths, *reader.pipeline.source.paths)
+        paths = new.paths if folder else (*new.paths, *reader.pipeline_of(old).source.paths)
         if any(old.tree.folder(commit, path) for path in paths):
             return [old, new]
     return [reader.open(stack, os.devnull), new]

@@ -46,6 +46,7 @@ from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.dangling import warn_of_dangling_names
 from gitops_rollout.source.kustomize.dropped import Layout
 from gitops_rollout.source.kustomize.folders import Kustomizations, KustomizeFolder
+from gitops_rollout.source.kustomize.kustomization_file import Kustomization
 from gitops_rollout.source.kustomize.missed_images import warn_of_missed_images
 from gitops_rollout.source.kustomize.runner import KustomizeRunner, find_kustomize_binary
 from gitops_rollout.source.kustomize.unlisted import find_unlisted_objects, warn_of_unlisted
@@ -83,6 +84,8 @@ class Build:
     """Whether helm runs, whose templates may choose another namespace."""
     overlay_key: str = ""
     """For a release: the key of the kustomize build that declares it, which may hold other objects too."""
+    kustomizations: Mapping[str, Kustomization] = field(default_factory=dict, compare=False)
+    """Those among `inputs`, as it reads them: a part of a root has only its share of the root's list."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,6 +172,7 @@ class SourceReader:
             self.parser.build_key(kustomizations, folder),
             (*folder.kustomizations, *folder.files),
             text(folder.kustomizations[folder.file].value.get("namespace")),
+            kustomizations=folder.kustomizations,
         )
 
     def read(self, commit: str, skip: Collection[str] = ()) -> Source:
@@ -179,6 +183,7 @@ class SourceReader:
         repository = self.parser.repository
         # Find the files and kustomizations.
         discovered, kustomizations = self._discover(commit)
+        self._layouts.pop(self._layout_key(commit), None)
         roots, not_built = kustomizations.folders_to_build()
 
         # Parse and classify their documents.
@@ -318,7 +323,7 @@ class SourceReader:
         return id(self.parser), commit, self.paths, self.inner_paths, self.dropped, self.any_extension
 
     def _discover(self, commit: str) -> tuple[DiscoveredFiles, Kustomizations]:
-        if known := self._layouts.pop(self._layout_key(commit), None):
+        if known := self._layouts.get(self._layout_key(commit)):
             found, layout = known
             return found, layout.kustomizations
         repository, limits, cache = self.parser.repository, self.parser.limits, self.parser.cache
@@ -363,8 +368,10 @@ def _list_origins(releases: Releases, items: Sequence[SourceItem]) -> dict[Objec
 
 def _describe_release(located: LocatedRelease, overlay: Build | None = None) -> Build:
     inputs = (*located.inputs, *(overlay.inputs if overlay else ()))
-    overlay_key = overlay.key if overlay else ""
-    return Build(located.key, inputs, located.release.namespace, is_release=True, overlay_key=overlay_key)
+    build = Build(located.key, inputs, located.release.namespace, is_release=True)
+    return (
+        replace(build, overlay_key=overlay.key, kustomizations=overlay.kustomizations) if overlay else build
+    )
 
 
 def make_reader(

@@ -54,15 +54,17 @@ from gitops_rollout.cli.selection import (
     parse_kthena_option,
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
-from gitops_rollout.infra.git.local_trees import ask_checkout
+from gitops_rollout.infra.git.local_trees import ask_checkout, find_checkout
 from gitops_rollout.output.render.diff_text import impact_lines, join_lines, problem_item
 from gitops_rollout.preview.diff.comparison import Comparison, join_pipelines
 from gitops_rollout.preview.diff.headline import write_headline
 from gitops_rollout.preview.diff.locations import STANDARD_INPUT, Location, is_in_source
 from gitops_rollout.preview.diff.objects import Action, field_line, holds_secrets, markdown_lines
+from gitops_rollout.preview.diff.own_settings import OwnSettings
 from gitops_rollout.preview.diff.read_side import SideReader
 from gitops_rollout.preview.diff.validation import find_unrelated, join_validations, validate_locations
 from gitops_rollout.preview.diff.workloads import WorkloadComparison
+from gitops_rollout.service.pipeline.settings_file import default_settings_file
 from gitops_rollout.source.lint.manifests.unmanaged import UNGATED_CODES
 from gitops_rollout.source.passthrough.display_names import object_name
 from gitops_rollout.source.survey.units import environment_of
@@ -321,12 +323,28 @@ def _open_all(
     opened = []
     for pipeline in pipelines:
         reader = _create_reader(args, settings, pipeline)
+        if reader.has_settings and args.config is None:
+            reader = replace(reader, own_settings=_find_own_settings(args, checkout))
         if checkout is not None:
             locations = open_uncommitted(stack, reader, checkout, folder)
         else:
             locations = [reader.open(stack, argument, folder) for argument in named]
         opened.append((reader, reader.name_charts(locations, values, args.release)))
     return opened
+
+
+def _find_own_settings(args: DiffOptions | ValidateOptions, checkout: Path | None) -> OwnSettings | None:
+    """Return None if the settings file that was found lies outside the repository."""
+    file = default_settings_file()
+    if checkout is not None and not file.is_file():
+        file = checkout / file
+    root = find_checkout(Path.cwd())
+    if root is None or not file.resolve().is_relative_to(root):
+        return None
+    options = {"default_namespace": args.namespace, "config_maps": args.config_maps}
+    return OwnSettings(
+        file.resolve().relative_to(root).as_posix(), {name for name in options if options[name]}
+    )
 
 
 def _is_file_or_stream(argument: str) -> bool:

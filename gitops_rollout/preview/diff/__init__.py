@@ -8,7 +8,7 @@ cost of resized replicas. These are pure.
 `without_policy` compares the model servers that have none, and `headline` writes the first line of a comment.
 
 The rest reads local files for `diff` and `validate`. `locations` opens an argument, `read_side` reads it as a
-pass would, and `unread` names what that leaves out. `changed_builds` avoids building what cannot differ, and
-`comparison` assembles the result of `diff`. `validation` assembles that of `validate`, and `hand_over`
-reviews the repository's Flux and Argo CD objects.
+pass would with its `own_settings`, and `unread` names what that leaves out. `changed_builds` avoids building
+what cannot differ, and `comparison` assembles the result of `diff`. `validation` assembles that of
+`validate`, and `hand_over` reviews the repository's Flux and Argo CD objects.
 """

@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.preview.diff.locations import Location
 from gitops_rollout.preview.diff.read_side import SideReader
@@ -18,7 +19,7 @@ from gitops_rollout.preview.diff.workloads import Side
 from gitops_rollout.source.helm.archives import Budget, iter_files, unpack
 from gitops_rollout.source.helm.release import NotRendered
 from gitops_rollout.source.parsed_source import Source
-from gitops_rollout.source.reader import Build
+from gitops_rollout.source.reader import Build, SourceReader
 
 _FEW_BUILDS = 8
 """Up to this many unchanged builds take little time, and are built for a complete list of workloads."""
@@ -26,16 +27,25 @@ _WORD = re.compile(rb"[A-Za-z0-9]+(?:[-.][0-9][A-Za-z0-9]*)*")
 """Splits `prod-chat-8b-engine` into `prod`, `chat-8b` and `engine`: a bare number would match most files."""
 
 
-def read_changed(reader: SideReader, old: Location, new: Location) -> tuple[Side, Side, frozenset[str]]:
-    """Return both sides, and the keys of the builds that were left out of them."""
-    old_builds, builds = (reader.source_reader(side).list_builds(side.commit) for side in (old, new))
+def read_changed(
+    reader: SideReader, sides: Sequence[tuple[Location, SourceReader]], *, build_all: bool
+) -> tuple[Side, Side, frozenset[str]]:
+    """Return the old and the new side, and the keys of the builds that were left out of them."""
+
+    def read(skipped: frozenset[str]) -> tuple[Side, Side, frozenset[str]]:
+        before, after = (reader.read(location, skipped, own) for location, own in sides)
+        return before, after, skipped
+
+    if build_all:
+        return read(frozenset())
+    old_builds, builds = (own.list_builds(location.commit) for location, own in sides)
     # A release keeps its key when it is copied, or moved to a folder with another policy.
     changed = {build.key for build in set(old_builds) ^ set(builds)}
     skipped = frozenset(build.key for build in builds) - changed
-    inputs = _InputWords(new)
+    inputs = _InputWords(sides[1][0])
     skipped -= {build.key for build in _find_policy_holders(builds, skipped, inputs)}
     while len(skipped) > _FEW_BUILDS:
-        before, after = reader.read(old, skipped), reader.read(new, skipped)
+        before, after, _ = read(skipped)
         if _needs_everything(before, after):
             break
         namespaces, names = _affected_namespaces(before.source, after.source), _changed_names(before, after)
@@ -47,7 +57,7 @@ def read_changed(reader: SideReader, old: Location, new: Location) -> tuple[Side
         if not related:
             return before, after, skipped
         skipped -= related
-    return reader.read(old), reader.read(new), frozenset()
+    return read(frozenset())
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,11 +67,12 @@ class _InputWords:
     location: Location
     _by_path: dict[str, set[bytes]] = field(default_factory=dict)
 
-    def mention(self, paths: Sequence[str], name: str) -> bool:
-        """Return whether each word of a name is in one of the inputs, so that a build may assemble it."""
-        return all(any(word in self._words(path) for path in paths) for word in _WORD.findall(name.encode()))
+    def of_build(self, build: Build) -> set[bytes]:
+        strings = iter_strings([parsed.value for parsed in build.kustomizations.values()])
+        files = (path for path in build.inputs if path not in build.kustomizations)
+        return set(_WORD.findall(" ".join(strings).encode(errors="replace"))).union(*map(self.of_path, files))
 
-    def _words(self, path: str) -> set[bytes]:
+    def of_path(self, path: str) -> set[bytes]:
         if path not in self._by_path:
             self._by_path[path] = {word for text in self._contents(path) for word in _WORD.findall(text)}
         return self._by_path[path]
@@ -90,9 +101,7 @@ def _find_policy_holders(
     covered = {path for build in builds if build.key not in skipped for path in build.inputs}
     for build in builds:
         uncovered = [path for path in build.inputs if path not in covered]
-        if any(
-            inputs.mention([path], kind) for path in uncovered for kind in ("RolloutPolicy", "ProbeRequests")
-        ):
+        if any(inputs.of_path(path) & {b"RolloutPolicy", b"ProbeRequests"} for path in uncovered):
             covered.update(build.inputs)
             yield build
 
@@ -139,10 +148,15 @@ def _differing[Key: Hashable](old: Mapping[Key, object], new: Mapping[Key, objec
 
 
 def _is_related(build: Build, namespaces: set[str], names: set[tuple[str, str]], inputs: _InputWords) -> bool:
+    words = inputs.of_build(build)
+
+    def may_assemble(name: str) -> bool:
+        return words.issuperset(_WORD.findall(name.encode()))
+
     def may_write_to(namespace: str) -> bool:
         is_own = not namespace or build.namespace in ("", namespace)
-        return is_own or (build.is_release and inputs.mention(build.inputs, namespace))
+        return is_own or (build.is_release and may_assemble(namespace))
 
     return any(map(may_write_to, namespaces)) or any(
-        may_write_to(namespace) and inputs.mention(build.inputs, name) for namespace, name in names
+        may_write_to(namespace) and may_assemble(name) for namespace, name in names
     )

@@ -55,7 +55,8 @@ class Comparison:
     def may_disrupt(self) -> bool:
         """Return whether something restarts, stops or is removed, or whether that is unknown."""
         return any(
-            workload.impact.restarts or workload.downtime is Downtime.STOPPED for workload in self.workloads
+            workload.impact.restarts or workload.is_cut_off or workload.downtime is Downtime.STOPPED
+            for workload in self.workloads
         ) or bool(self.disruptive_objects or self.not_compared)
 
     @property
@@ -101,14 +102,12 @@ def _drop_repeats[Change: (WorkloadComparison, ObjectChange)](changes: Sequence[
 
 def compare_locations(reader: SideReader, old: Location, new: Location, *, build_all: bool) -> Comparison:
     """Read and compare two locations. With `build_all`, unchanged overlays and releases are built, too."""
-    old_layout, layout = (reader.source_reader(side).read_layout(side.commit) for side in (old, new))
+    old_reader, new_reader = reader.source_reader(old), reader.source_reader(new)
+    old_layout, layout = old_reader.read_layout(old.commit), new_reader.read_layout(new.commit)
     dropped = find_dropped(old_layout, layout, former_path=lambda path: old.resolve(new.relative(path)))
     new = replace(new, dropped=dropped)
-    before, after, skipped = (
-        (reader.read(old), reader.read(new), frozenset[str]())
-        if build_all
-        else read_changed(reader, old, new)
-    )
+    sides = (old, old_reader), (new, replace(new_reader, dropped=dropped))
+    before, after, skipped = read_changed(reader, sides, build_all=build_all)
     workloads = [_note_stop(workload, after) for workload in compare_workloads(before, after)]
     objects = note_versioned(compare_objects(before.source, after.source), workloads)
     codes = {warning.code for side in (before, after) for warning in side.source.warnings}

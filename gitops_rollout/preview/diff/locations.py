@@ -15,6 +15,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.infra.git.local_trees import CommitTree, DiskTree, find_checkout
 from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS
@@ -45,6 +46,8 @@ class Location:
     """The absolute folder that the tree starts at; None for a stream or a Git revision."""
     dropped: frozenset[str] = frozenset()
     """The folders that have lost their last reference since the other side of a comparison."""
+    pipeline: Pipeline | None = None
+    """Set if its own settings file differs from the one in use."""
 
     def relative(self, path: str) -> str:
         """Return a path relative to the folders that are read, which also applies to another location."""

@@ -14,6 +14,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.infra.cache.content_cache import Cache, MemoryCache
 from gitops_rollout.preview.diff.locations import Location, open_location, read_values_file
+from gitops_rollout.preview.diff.own_settings import OwnSettings
 from gitops_rollout.preview.diff.unread import find_unread_manifests
 from gitops_rollout.preview.diff.workloads import Side
 from gitops_rollout.source.file_discovery import is_within
@@ -35,6 +36,8 @@ class SideReader:
     pipeline: Pipeline = NO_PIPELINE
     settings: Settings = field(default_factory=lambda: Settings(pipelines=()))
     cache: Cache = field(default_factory=MemoryCache)
+    own_settings: OwnSettings | None = None
+    """Set if the settings file is part of the compared repository."""
 
     @property
     def has_settings(self) -> bool:
@@ -44,7 +47,21 @@ class SideReader:
     def open(self, stack: ExitStack, argument: str, folder: str = "") -> Location:
         """Open an argument until `stack` is closed. `folder` is the folder to read in a repository."""
         limit = self.settings.limits.file_bytes
-        return open_location(stack, argument, folder, self.pipeline.source.paths, limit)
+        location = open_location(stack, argument, folder, self.pipeline.source.paths, limit)
+        if self.own_settings is None or not location.commit:
+            return location
+        own = self.own_settings.read(location, self.pipeline)
+        if own == self.pipeline:
+            return location
+        return replace(open_location(stack, argument, folder, own.source.paths, limit), pipeline=own)
+
+    def pipeline_of(self, location: Location) -> Pipeline:
+        """Return the settings with which a location is read."""
+        return location.pipeline or self.pipeline
+
+    def is_whole(self, location: Location) -> bool:
+        """Return whether a location has the folders of its pipeline, and no others."""
+        return set(location.paths) == set(self.pipeline_of(location).source.paths)
 
     def name_charts(
         self, locations: Sequence[Location], values: Sequence[Path], release: str
@@ -53,7 +70,7 @@ class SideReader:
         has_options = bool(values or release)
         # A pass renders no chart without a ChartRelease, not even one that `source.paths` names.
         are_charts = [
-            (has_options or location.paths != self.pipeline.source.paths)
+            (has_options or not self.is_whole(location))
             and any(is_chart(location.tree, location.commit, path) for path in location.paths)
             for location in locations
         ]
@@ -73,9 +90,11 @@ class SideReader:
             for index, location in enumerate(locations)
         ]
 
-    def read(self, location: Location, skip: Collection[str] = ()) -> Side:
-        """Read a location, without the builds whose keys are in `skip`."""
-        reader = self.source_reader(location)
+    def read(
+        self, location: Location, skip: Collection[str] = (), reader: SourceReader | None = None
+    ) -> Side:
+        """Read a location, without the builds whose keys are in `skip`. A `reader` may know its layout."""
+        reader, pipeline = reader or self.source_reader(location), self.pipeline_of(location)
         source = reader.read(location.commit, skip)
         unread = find_unread_manifests(location, reader, source.warnings)
         return Side(
@@ -83,14 +102,14 @@ class SideReader:
             location.prefix,
             source.kinds,
             is_complete=not location.is_single_file,
-            default_policy=self.pipeline.default_policy,
+            default_policy=pipeline.default_policy,
             origin=location.origin,
             named_files=location.named_files,
-            versions_config_maps=self.pipeline.versions_config_maps,
+            versions_config_maps=pipeline.versions_config_maps,
             is_whole_source=not location.is_single_file
             and all(
                 path in location.paths or is_within(path, dict.fromkeys(location.paths))
-                for path in self.pipeline.source.paths
+                for path in pipeline.source.paths
             ),
         )
 
@@ -106,7 +125,7 @@ class SideReader:
 
     def source_reader(self, location: Location) -> SourceReader:
         """Return the reader that a pass would use, pointed at a location."""
-        reader = make_reader(self.settings, self.pipeline, location.tree, self.cache)
+        reader = make_reader(self.settings, self.pipeline_of(location), location.tree, self.cache)
         parser = replace(reader.parser, options=replace(reader.parser.options, kinds=self.kinds))
         reader = replace(
             reader,

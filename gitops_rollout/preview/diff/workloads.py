@@ -298,6 +298,8 @@ class WorkloadComparison:
     downtime: Downtime = Downtime.UNKNOWN
     is_certain: bool = True
     """False if a restart is only possible, as under an operator whose rules are not known."""
+    is_cut_off: bool = False
+    """Whether the change may break a link between the clients and its pods."""
 
     @property
     def has_nothing_to_report(self) -> bool:

@@ -123,3 +123,17 @@ def test_workload_restarts_for_a_config_map_that_a_patch_in_another_part_renames
     assert [(found["name"], found["verdict"]) for found in compare().json["workloads"]] == [
         ("talk", "RESTART")
     ]
+
+
+def test_a_root_that_lists_folders_named_after_workloads_relates_none_of_them(tmp_path, monkeypatch):
+    program("kustomize")
+    monkeypatch.setattr(changed_builds, "_FEW_BUILDS", 0)
+    monkeypatch.chdir(tmp_path)
+    gitrepo.git(tmp_path, "init", "--quiet")
+    names = [f"model-{number}" for number in range(12)]
+    files = {f"specs/{name}/a.yaml": serving(name) for name in names}
+    files |= {f"specs/{name}/kustomization.yaml": "resources: [a.yaml]" for name in names}
+    commit(tmp_path, files | {"specs/kustomization.yaml": f"resources: {names}"})
+    write(tmp_path, {"specs/model-0/a.yaml": serving("model-0", image="engine:2")})
+    result = compare()
+    assert (result.code, result.json["unchangedBuilds"]) == (4, 3)
