@@ -12,8 +12,10 @@ from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, Policy
 from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.soak import AUTO
+from gitops_rollout.api.policy.strategy import is_parallel
 
 _SHOWN_IN_FULL = ("timeouts", "capacity", "windows", "releaseGroups", "compatibility")
+_PARALLEL_ONLY = ("capacity", "renames", "cleanup")
 _STORED_AS_SECONDS = (".warmup", ".probe.timeout")
 
 
@@ -27,9 +29,11 @@ def compare_policies(old: MergedPolicy, new: MergedPolicy) -> Iterator[FieldChan
         return
     was = {origin.field: origin.value for origin in old.origins}
     now = {origin.field: origin.value for origin in new.origins}
+    unused = _list_unused(new)
+    unset = _list_unused(old) & {"capacity"}  # its default reads as an unlimited surge
     changes = [
-        FieldChange(f"policy/{name}", was[name], now[name])
-        for name in sorted(was.keys() & now.keys())
+        FieldChange(f"policy/{name}", None if name in unset else was[name], now[name])
+        for name in sorted((was.keys() & now.keys()) - unused)
         if was[name] != now[name]
     ]
     yield from changes
@@ -47,13 +51,19 @@ def compare_policies(old: MergedPolicy, new: MergedPolicy) -> Iterator[FieldChan
     for attribute, field in POLICY_FIELDS.items():
         before = getattr(old.policy, attribute)
         after = getattr(new.policy, attribute)
-        if before is None or after is None or field.key in ("steps", *_SHOWN_IN_FULL):
+        if before is None or after is None or field.key in ("steps", *_SHOWN_IN_FULL, *unused):
             continue
         old_values = dict(_flatten(field.key, field.codec.dump(before)))
         new_values = dict(_flatten(field.key, field.codec.dump(after)))
         yield from (
             change for change in _compare("", old_values, new_values) if change.path not in summarized
         )
+
+
+def _list_unused(merged: MergedPolicy) -> set[str]:
+    """Return the fields that nobody has written and the strategy ignores. Their defaults would mislead."""
+    ignored = () if is_parallel(merged.policy.strategy) else _PARALLEL_ONLY
+    return {POLICY_FIELDS[name].key for name in ignored if not merged.policy.is_written(name)}
 
 
 def _compare_steps(old: Policy, new: Policy) -> Iterator[FieldChange]:

@@ -89,6 +89,12 @@ def test_every_setting_of_a_check_is_shown_once_with_both_values(name):
     assert show(*specs).count(shown) == 1
 
 
+def test_a_field_that_the_strategy_ignores_has_no_value():
+    parallel = {"strategy": "Parallel", "renames": "Accepted", "capacity": {"maxSurge": 1}}
+    assert show(parallel, {"strategy": "InPlace"}) == "policy/strategy: Parallel → InPlace"
+    assert "policy/capacity: (none) → maxSurge 1" in show({"strategy": "InPlace"}, parallel)
+
+
 def test_a_resized_step_does_not_hide_its_other_changes():
     old = {"replicas": "10%", "soak": "1h", "checks": [{"name": "own", "external": True}]}
     new = {"replicas": "20%", "gate": "Once", "checks": [{"name": "own", **ERRORS}]}
