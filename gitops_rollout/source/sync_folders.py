@@ -66,6 +66,8 @@ class SyncFolders:
     url: str = ""
     live: Sequence[Object] = ()
     """A cluster's objects. They replace their declarations, which a parent may have patched."""
+    manifests: Sequence[tuple[Entry, bytes]] | None = None
+    """The result of `read_manifest_like`, if the caller has it."""
 
     @cached_property
     def objects(self) -> list[Object]:
@@ -149,9 +151,10 @@ class SyncFolders:
 
     @cached_property
     def _files(self) -> list[tuple[Entry, bytes]]:
+        found = self.manifests or read_manifest_like(self.tree, self.commit, "", Limits().file_bytes)
         return [
             (entry, content)
-            for entry, content in read_manifest_like(self.tree, self.commit, "", Limits().file_bytes)
+            for entry, content in found
             if posixpath.basename(entry.path) in KUSTOMIZATIONS
             or (is_manifest(entry) and _TOOL_VERSION.search(content))
         ]

@@ -1,7 +1,7 @@
 """Recognise workloads in files without parsing them, as is needed for templates and broken YAML."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.ports import Entry, Trees
@@ -26,11 +26,14 @@ def declares_workload(content: bytes) -> bool:
 
 
 def read_manifest_like(
-    tree: Trees, commit: str, folder: str, max_bytes: int
+    tree: Trees, commit: str, folder: str, max_bytes: int, known: Mapping[str, bytes] | None = None
 ) -> Iterator[tuple[Entry, bytes]]:
-    """Yield the visible YAML, JSON and template files below a folder, each with its content in UTF-8."""
+    """Yield the visible YAML, JSON and template files below a folder, each with its content in UTF-8.
+
+    The contents in `known`, by object ID, are not read again.
+    """
     for entry in tree.walk(commit, folder):
         is_visible = entry.path.isprintable() and "/." not in f"/{entry.path.removeprefix(folder)}"
         is_readable = entry.mode in REGULAR and (entry.size or 0) <= max_bytes
         if is_visible and is_readable and _MANIFEST_LIKE_NAME.search(entry.path):
-            yield entry, to_utf8(tree.blob(entry.oid))
+            yield entry, (known or {}).get(entry.oid) or to_utf8(tree.blob(entry.oid))

@@ -504,3 +504,16 @@ def test_no_release_is_guessed_for_a_chart_that_a_disabled_object_names(user, na
     proposal = user.init("--dry-run")
     assert not proposal["workloads"]
     assert "apps/release.yaml names this chart" in reasons(proposal)[None]
+
+
+def test_an_application_below_a_folder_that_is_not_read_recursively_is_followed(user):
+    files = {"k8s/settings.yaml": SETTINGS, "platform.yaml": argo("platform", "k8s")}
+    user.has(
+        files
+        | {
+            "k8s/chat/app.yaml": argo("chat", "llm", destination={"namespace": "ai"}),
+            "llm/all.yaml": server(),
+        }
+    )
+    assert not reasons(user.init("--commit"))
+    assert [*publish(user)] == ["ai/chat"]

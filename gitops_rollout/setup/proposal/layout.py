@@ -26,7 +26,7 @@ from gitops_rollout.source.survey.units import (
 )
 
 _APPLICATION_KINDS = frozenset({"Deployment", "StatefulSet", "DaemonSet"})
-SAMPLE_REASON = "its folder seems to hold examples or tests; to take it, use --path"
+SAMPLE_REASON = "its folder seems to hold retired files, examples or tests; to take it, use --path"
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,7 @@ from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.decoding import decode
+from gitops_rollout.infra.ports import Entry
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.flux_scalars import find_flux_differences
@@ -55,13 +56,26 @@ def relative_paths(paths: Iterable[str], folder: str) -> list[Json]:
 class Builder:
     """The manifests and kustomizations of a repository."""
 
-    def __init__(self, files: SourceFiles, pipeline: Pipeline, parser: CachedParser | None = None) -> None:
+    def __init__(
+        self,
+        files: SourceFiles,
+        pipeline: Pipeline,
+        parser: CachedParser | None = None,
+        other: Builder | None = None,
+    ) -> None:
+        """`other` is the builder of another commit. Files and builds that are the same there are reused."""
         self.files = files
-        self.outputs: dict[str, list[Built]] = {}
-        """The builds by a digest of their inputs. Builders of several commits may share it."""
+        self.outputs: dict[str, list[Built]] = other.outputs if other else {}
+        """The builds by a digest of their inputs."""
         self._parser = parser or files.reader(pipeline).parser
-        found = read_manifest_like(files.base, files.commit, "", self._parser.limits.file_bytes)
-        self.contents = {entry.path: content for entry, content in found if is_manifest(entry)}
+        known = {entry.oid: content for entry, content in other.manifests} if other else {}
+        limit = self._parser.limits.file_bytes
+        self.manifests: list[tuple[Entry, bytes]] = [
+            *read_manifest_like(files.base, files.commit, "", limit, known)
+        ]
+        self.contents: dict[str, bytes] = {
+            entry.path: content for entry, content in self.manifests if is_manifest(entry)
+        }
         self.charts = {
             parent_folder(path): None for path in self.contents if f"/{path}".endswith("/Chart.yaml")
         }
@@ -69,6 +83,9 @@ class Builder:
         for path, content in self.contents.items():
             if posixpath.basename(path) in KUSTOMIZATIONS:
                 folder = parent_folder(path)
+                if other and other.contents.get(path) == content:
+                    self.kustomizations[folder] = other.kustomizations[folder]
+                    continue
                 try:
                     self.kustomizations[folder] = read_kustomization(content, folder, self._parser.limits)
                 except NotBuilt:
@@ -103,13 +120,16 @@ class Builder:
 
     def has_remote_parts(self, inputs: frozenset[str]) -> bool:
         """Return whether `build_synced` omits something of these inputs."""
-        folders = inputs & self.kustomizations.keys()
-        return any(
-            self._without_remote(folder) is not self.kustomizations[folder].value for folder in folders
-        )
+        return any(map(self._is_remote, inputs & self.kustomizations.keys()))
+
+    def _is_remote(self, folder: str) -> bool:
+        parsed = self.kustomizations[folder]
+        plugins = (built.value for path in parsed.plugin_paths for built in self.read_file(path))
+        return parsed.refusal is not None or any(plugin.get("apiVersion") != "builtin" for plugin in plugins)
 
     def read_text(self, path: str) -> str:
-        return decode(self.files.base.read(self.files.commit, path) or b"", "replace")
+        raw = self.contents.get(path) or self.files.base.read(self.files.commit, path)
+        return decode(raw or b"", "replace")
 
     def split(self, path: str) -> Iterator[tuple[str, Object]]:
         """Yield the text and the value of each document of a file. An unreadable one has an empty value."""
@@ -188,27 +208,29 @@ class Builder:
     def _without_remote(self, folder: str) -> Object:
         """Another application's chart, plugin or remote base must not hide the servers of a shared build."""
         parsed = self.kustomizations[folder]
-        plugins = (built.value for path in parsed.plugin_paths for built in self.read_file(path))
-        if parsed.refusal is None and all(plugin.get("apiVersion") == "builtin" for plugin in plugins):
-            return parsed.value
+        if not self._is_remote(folder):
+            is_patched = parsed.value.get("patches") and self.has_remote_parts(self.list_inputs([folder]))
+            return self._with_targets(parsed.value, folder) if is_patched else parsed.value
         value = {
             name: part for name, part in parsed.value.items() if name not in ("helmCharts", "generators")
         }
-        value["resources"] = [
-            name
-            for name in sequence(value.get("resources"))
-            if resolve_path(folder, text(name)) in parsed.resource_paths
-        ]
+        for field in {"resources"} | (value.keys() & {"bases", "components"}):
+            names = sequence(value.get(field))
+            value[field] = [
+                name for name in names if resolve_path(folder, text(name)) in parsed.resource_paths
+            ]
         if generators := sequence(value.get("configMapGenerator")):
             value["configMapGenerator"] = [
                 each for each in generators if "://" not in emit(at(each, "files"))
             ]
-        # Without a target, a patch fails if its object is missing.
+        return self._with_targets(value, folder)
+
+    def _with_targets(self, value: Object, folder: str) -> Object:
+        """Without a target, a patch fails if its object is missing."""
         patches = (
             part for patch in sequence(value.get("patches")) for part in self._split_patch(patch, folder)
         )
-        value["patches"] = [self.with_target(patch, folder) for patch in patches]
-        return value
+        return value | {"patches": [self.with_target(patch, folder) for patch in patches]}
 
     def _split_patch(self, patch: Json, folder: str) -> list[Json]:
         """Return a kustomization's patch as it is, or an inline patch for each of its several documents."""

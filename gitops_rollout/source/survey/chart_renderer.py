@@ -109,13 +109,15 @@ class ChartRenderer:
 
     def place(self, identity: tuple[str, ...], target: Target, objects: Iterable[Built]) -> Site:
         namespace = target.namespace or self._pipeline.default_namespace
+        root = target.lineage[-1].file
         return Site(
             identity,
             title_site(target),
             _index((value for _, value in objects), namespace),
-            environment_of(target.folder) or environment_of(posixpath.splitext(target.lineage[-1].file)[0]),
+            environment_of(target.folder) or environment_of(posixpath.splitext(root)[0]),
             target_cluster(target.syncer),
             is_assumed=target.is_assumed and bool(self.graph.written or self.graph.gaps),
+            unapplied=root if root in self.graph.doubtful else "",
         )
 
     def list_releases(self, site: Site, target: Target, objects: Sequence[Built]) -> Iterator[Release]:

@@ -21,5 +21,7 @@ class Site:
     """The cluster, if its sync object names one."""
     is_assumed: bool = False
     """Whether the repository has sync objects, but none that leads here."""
+    unapplied: str = ""
+    """The file of its outermost sync object, if the kustomization above that file leaves it out."""
     unrendered: Problem | None = None
     """Why its chart was not rendered. Its only object is then of the `RELEASE_KIND`."""

@@ -3,7 +3,7 @@
 import posixpath
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -137,6 +137,8 @@ class SyncGraph:
         """The error of each parent whose children are therefore read as they are written."""
         self.rendered: dict[Target, list[Object]] = {}
         """The objects of each app-of-apps chart that was followed."""
+        self.doubtful: set[str] = set()
+        """The files whose sync objects were followed, although nothing in Git applies them."""
         self.written = [
             target for declared in self._declared for target in self._list_targets(declared, None)
         ]
@@ -169,6 +171,27 @@ class SyncGraph:
         # A chart that deploys itself states the values with which it runs.
         own = [child for child in children if child.is_chart and child.folder == parent.folder]
         self._follow(own if own and parent.is_assumed else children)
+
+    def list_unapplied(self) -> set[str]:
+        """Return the files of the sync objects that no other applies, unless Git shows that they are off.
+
+        Somebody may apply them by hand. A commented entry switches one off, and so does a parent's patch.
+        """
+        off = set(self._commented_out)
+        while (
+            below := {path for target in self.written if target.file in off for path in target.inputs} - off
+        ):
+            off |= below
+        read = {path for target in self.targets for path in target.inputs}
+        return {target.file for target in self.written if not sample_rank(target.file)} - read - off
+
+    def follow_unapplied(self, files: Set[str]) -> None:
+        """Follow the sync objects in these files too. Parents come first, because they change children."""
+        read = {path for target in self.written if target.file in files for path in target.inputs}
+        for file in sorted(files, key=lambda file: (file in read, file)):
+            if all(file != target.file and file not in target.inputs for target in self.targets):
+                self.doubtful.add(file)
+                self._follow(target for target in self.written if target.file == file)
 
     def drop_live_duplicates(self) -> None:
         """Keep Git's version of a rendered Application, unless the cluster disproves its guessed values."""
@@ -259,14 +282,15 @@ class SyncGraph:
         return Variables({name: text(value) or None for name, value in values.items()}, is_complete)
 
     def _is_root(self, declared: Built) -> bool:
-        """An object in another one's folder is no root, even if no kustomization lists it."""
+        """An object is no root if another one reads it, or reads a kustomization that leaves it out."""
         file = declared.file
         # A bootstrap object applies itself, sometimes through a child.
         own = {path for target in self.written if target.file == file for path in target.inputs}
         for other in self.written:
             if other.file == file or other.file in own or other.is_chart or sample_rank(other.file):
                 continue
-            if file in other.inputs or (other.folder and is_within(file, {other.folder: None})):
+            lists = {entry: None for entry in other.entries if entry and entry in self.builder.kustomizations}
+            if file in other.inputs or is_within(file, lists):
                 return False
         return file not in self._commented_out
 

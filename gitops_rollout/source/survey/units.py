@@ -20,7 +20,7 @@ _ENVIRONMENTS = (
 
 
 _EXAMPLE_FOLDERS = frozenset({"demo", "demos", "docs", "example", "examples", "samples"})
-
+_RETIRED_FOLDERS = frozenset({"archive", "archived", "deprecated", "disabled", "obsolete"})
 
 _TEST_FOLDERS = frozenset({"e2e", "fixtures", "testdata", "tests"})
 
@@ -86,10 +86,10 @@ def contains(folder: str, path: str) -> bool:
 
 
 def sample_rank(path: str) -> int:
-    """Return 2 for a path through a folder of tests, 1 for one of examples, and otherwise 0."""
+    """Return 2 for a path through a folder of tests, 1 for examples or retired files, and else 0."""
     names = set(path.lower().split("/"))
     if names & _TEST_FOLDERS:
         return 2
-    if names & _EXAMPLE_FOLDERS:
+    if names & (_EXAMPLE_FOLDERS | _RETIRED_FOLDERS):
         return 1
     return 0
