@@ -73,7 +73,9 @@ def test_diff_and_validate_leave_out_a_folder_that_no_pipeline_reads(fleet):
     fleet.has({"drafts/chat.yaml": serving()})
     Path("drafts/chat.yaml").write_text(serving("0.10.2"), encoding="utf-8")
     result = run("diff", "-o", "json", "--exit-code")
-    assert (result.code, set(list_verdicts(result).values())) == (0, {"NO_CHANGE"})
+    assert (result.code, {each["verdict"] for each in result.json["workloads"]}) == (0, {"NO_CHANGE"})
+    named = [(each["file"], each["code"]) for each in result.json["warnings"]]
+    assert (named, result.json["errors"], result.err) == ([("drafts/chat.yaml", "FILE_SKIPPED")], [], "")
     assert fleet("validate", ".").out == "2 workloads valid, 0 problems.\n"
     assert run("diff", "--path", "drafts", "--exit-code").code == 4
 

@@ -46,8 +46,9 @@ def write_headline(result: Comparison) -> str:
     sentences = {effect: _describe(effect, by_effect[effect]) for effect in _Effect if effect in by_effect}
     mild = [sentences.pop(effect) for effect in (_Effect.ADDED, _Effect.SCALED) if effect in sentences]
     alarms = [*sentences.values()]
-    needed = [change for change in result.disruptive_objects if change.concerns_model]
-    if needed and not alarms:
+    if cut_off := _list_names([workload for workload in result.workloads if workload.is_cut_off]):
+        alarms.insert(0, f"Requests may no longer reach {first_few(cut_off)}")
+    if needed := [change for change in result.disruptive_objects if change.concerns_model]:
         alarms.append(f"A model server may restart or fail: {_describe_objects(needed)}")
     if result.not_compared and not alarms:
         files = [*dict.fromkeys(code_span(problem.file) for problem in result.not_compared)]

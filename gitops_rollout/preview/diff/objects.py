@@ -96,6 +96,16 @@ class ObjectChange:
         }
 
 
+@dataclass(frozen=True, slots=True)
+class _Note:
+    message: str
+    cuts_off: bool = False
+    """Whether a workload stops getting the object's requests."""
+
+    def add_to(self, change: ObjectChange) -> ObjectChange:
+        return replace(change, note=self.message, may_restart=self.cuts_off, concerns_model=self.cuts_off)
+
+
 def compare_objects(before: Source, after: Source) -> list[ObjectChange]:
     """List the added, changed and removed objects.
 
@@ -123,7 +133,7 @@ def compare_objects(before: Source, after: Source) -> list[ObjectChange]:
             fields = list_changed_fields(key, before.passthrough[key].value, after.passthrough[key].value)
             changes += [ObjectChange(key, Action.CHANGED, fields)] if fields else []
     notes = _notes(before, after, changes)
-    noted = (replace(change, note=notes.get(change.key, "")) for change in changes)
+    noted = (notes.get(change.key, _Note("")).add_to(change) for change in changes)
     return [_note_unmanaged(change, before, after) for change in noted]
 
 
@@ -171,7 +181,7 @@ def note_versioned(
     return [note(change) if change.key in users else change for change in changes]
 
 
-def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> dict[ObjectKey, str]:
+def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> dict[ObjectKey, _Note]:
     """Predict the removals that a pass will hold, and the edits that cut off a workload's traffic."""
     removed = {change.key for change in changes if change.action is Action.REMOVED}
     edited = {change.key for change in changes if change.action is Action.CHANGED}
@@ -187,16 +197,19 @@ def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> di
         needs = summarize_needs(key, {"stable": (before.specs[key].text, NO_INJECTION)}, route)
         departing = key not in after.specs and key not in after.refused
         for held in new_dependencies.needed_by(key, needs, departing=departing):
-            notes[held] = f"stays published while {workload_ref(key)} needs it"
+            notes[held] = _Note(f"stays published while {workload_ref(key)} needs it")
         edited_on_path = edited.intersection(old_dependencies.request_path(key, needs))
         for disconnected in (
             edited_on_path.difference(new_dependencies.request_path(key, needs)) if edited_on_path else ()
         ):
-            notes[disconnected] = f"stops sending requests to {workload_ref(key)} at once, without a gate"
+            message = f"stops sending requests to {workload_ref(key)} at once, without a gate"
+            notes[disconnected] = _Note(message, cuts_off=True)
         for kept in forecast.find(key, copy.replace(BUILT_IN_POLICY, gateway=route)):
-            notes[key_of_kept(key.namespace, kept)] = f"in part rolls out with {workload_ref(key)}"
+            notes[key_of_kept(key.namespace, kept)] = _Note(f"in part rolls out with {workload_ref(key)}")
     return notes | {
-        key: "stays published: its kind holds data" for key in removed if key.kind in NEVER_PRUNED_KINDS
+        key: _Note("stays published: its kind holds data")
+        for key in removed
+        if key.kind in NEVER_PRUNED_KINDS
     }
 
 

@@ -40,11 +40,15 @@ def describe_missing_probe(spec: Spec) -> str:
     )
 
 
+def list_engine_containers(template: Json) -> list[Json]:
+    """Prefer the containers with GPUs: a sidecar may name the engine too, but does not load the model."""
+    containers = sequence(at(template, "spec", "containers"))
+    return list(filter(uses_accelerator, containers)) or list(filter(infer_engine, containers))
+
+
 def _lacks_probe(template: Json) -> bool:
     """Look only at the entry pod, which has the HTTP server. A startup probe delays readiness too."""
-    containers = sequence(at(template, "spec", "containers"))
-    # A sidecar may name the engine too, and its own probe says nothing about the model.
-    servers = list(filter(uses_accelerator, containers)) or list(filter(infer_engine, containers))
+    servers = list_engine_containers(template)
     return bool(servers) and not any(
         at(container, probe) for container in servers for probe in ("readinessProbe", "startupProbe")
     )

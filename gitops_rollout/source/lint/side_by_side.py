@@ -60,8 +60,8 @@ def _describe_claims(pods: PodSet, claims: Mapping[str, Object]) -> Iterator[str
         mounts = (text(at(mount, "name")) for mount in sequence(at(container, "volumeMounts")))
         names += [name for name in mounts if name not in volumes]
     for name in names:
-        modes = list(map(text, sequence(at(claims.get(name), "spec", "accessModes"))))
-        if modes and not any(mode.endswith("Many") for mode in modes):
+        modes = list_access_modes(claims.get(name))
+        if modes and not is_shareable(modes):
             where = "beside stable's" if "ReadWriteOncePod" in modes else "on another node than stable's"
             yield (
                 f"mount PersistentVolumeClaim {name}, which is {modes[0]}, so a new pod cannot start "
@@ -69,24 +69,32 @@ def _describe_claims(pods: PodSet, claims: Mapping[str, Object]) -> Iterator[str
             )
 
 
+def list_access_modes(claim: Json) -> list[str]:
+    return list(map(text, sequence(at(claim, "spec", "accessModes"))))
+
+
+def is_shareable(modes: Sequence[str]) -> bool:
+    return any(mode.endswith("Many") for mode in modes)
+
+
 def _describe_placement(pods: PodSet, renamed: Sequence[PodLabels], *, is_worker: bool) -> Iterator[str]:
-    ports = _describe_host_ports(pods.spec)
+    ports = describe_host_ports(pods.spec)
     if ports:
         yield f"use {ports}, so a new pod needs a node without stable's pods. Keep one free"
-    terms = [term for term in pods.anti_affinity_terms if _repels_other_revisions(term, pods, renamed)]
+    terms = [term for term in pods.anti_affinity_terms if repels_other_revisions(term, pods, renamed)]
     for term in terms:
         yield (
             f"have a required anti-affinity, so a new pod needs a {text(at(term, 'topologyKey'))} without "
             "stable's pods. Make the rule preferred"
         )
-    if (nodes := _find_fixed_nodes(pods)) and (is_worker or ports or terms):
+    if (nodes := find_fixed_nodes(pods)) and (is_worker or ports or terms):
         yield (
             f"are fixed to node {first_few(nodes)}, where both revisions then have to fit. Select nodes by "
             "a label that several have"
         )
 
 
-def _describe_host_ports(pod: Object) -> str:
+def describe_host_ports(pod: Object) -> str:
     if pod.get("hostNetwork") is True:
         return "host ports (hostNetwork)"
     sidecars = [part for part in sequence(pod.get("initContainers")) if at(part, "restartPolicy") == "Always"]
@@ -98,7 +106,7 @@ def _describe_host_ports(pod: Object) -> str:
     return f"hostPort {first_few(ports)}" if ports else ""
 
 
-def _repels_other_revisions(term: Json, pods: PodSet, renamed: Sequence[PodLabels]) -> bool:
+def repels_other_revisions(term: Json, pods: PodSet, renamed: Sequence[PodLabels]) -> bool:
     selector = at(term, "labelSelector")
     written = mapping(at(pods.template, "metadata", "labels"))
     # A controller's own labels, such as a group's name, confine the rule to one object.
@@ -106,7 +114,7 @@ def _repels_other_revisions(term: Json, pods: PodSet, renamed: Sequence[PodLabel
     return isinstance(selector, dict) and not is_confined and any(new.may_match(selector) for new in renamed)
 
 
-def _find_fixed_nodes(pods: PodSet) -> list[str]:
+def find_fixed_nodes(pods: PodSet) -> list[str]:
     if name := text(pods.spec.get("nodeName")) or text(at(pods.spec, "nodeSelector", _HOSTNAME)):
         return [name]
     nodes: set[str] = set()

@@ -21,3 +21,14 @@ def edit(tmp_path, monkeypatch):
         return run("diff", "--exit-code", "-o", "json", *options)
 
     return compare
+
+
+@pytest.fixture
+def headline(edit):
+    """Return the exit code and the first line of the comment."""
+
+    def compare(before, after):
+        code = edit(before, after).code
+        return code, run("diff", "-o", "markdown").out.splitlines()[0].removeprefix("## ")
+
+    return compare

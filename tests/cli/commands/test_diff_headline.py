@@ -19,7 +19,7 @@ from tests.cli.support.own_repositories import (
     helm_release,
     source,
 )
-from tests.cli.support.plain_servers import server, website
+from tests.cli.support.plain_servers import PROBE, server, website
 from tests.reconcile.support.specs import serving
 
 slow = pytest.mark.slow
@@ -28,19 +28,9 @@ KSERVE = "serving.kserve.io/v1beta1"
 GPU = {"limits": {"nvidia.com/gpu": 2}}
 
 
-@pytest.fixture
-def headline(edit):
-    """Return the exit code and the first line of the comment."""
-
-    def compare(before, after):
-        code = edit(before, after).code
-        return code, run("diff", "-o", "markdown").out.splitlines()[0].removeprefix("## ")
-
-    return compare
-
-
 def pod(tag):
-    return {"spec": {"containers": [{"name": "main", "image": f"own:{tag}", "resources": GPU}]}}
+    engine = {"name": "main", "image": f"own:{tag}", "resources": GPU}
+    return {"spec": {"containers": [engine | yaml.safe_load(PROBE)]}}
 
 
 def stateful_set(tag, replicas):
@@ -62,7 +52,7 @@ def disaggregated_set(tag, replicas):
 
 
 def inference_service(tag, replicas, **metadata):
-    model = {"runtime": "engine", "storageUri": f"pvc://weights/{tag}"}
+    model = {"runtime": "engine", "storageUri": f"s3://weights/{tag}"}
     value = yaml.safe_load(document(KSERVE, "InferenceService", "chat"))
     value["metadata"] |= metadata
     value["spec"] = {"predictor": {"minReplicas": replicas, "model": model}}
@@ -93,6 +83,12 @@ def test_a_restart_of_any_kind_has_its_pods_gpus_and_downtime(headline, write, p
     code, line = headline({"a.yaml": write("v1", 1), "b.yaml": runtime("v1")}, {"a.yaml": write("v2", 1)})
     assert (code, line.startswith("`chat` restarts for a change of `")) == (4, True)
     assert line.endswith(f"({pods} pod{'s' * (pods > 1)}, {gpus} GPUs). {downtime}")
+
+
+def test_a_model_on_an_unknown_claim_may_be_down(headline):
+    before, after = (inference_service(tag, 1).replace("s3://", "pvc://") for tag in ("v1", "v2"))
+    _, line = headline({"a.yaml": before, "b.yaml": runtime("v1")}, {"a.yaml": after})
+    assert line.endswith("Downtime is possible")
 
 
 @pytest.mark.parametrize(("write", "gpus"), [(row[0], row[2]) for row in KINDS])

@@ -1,7 +1,11 @@
 """A model server as a team writes it before it has any policy."""
 
+PROBE = "readinessProbe: {httpGet: {path: /health, port: 8000}}"
 
-def server(tag="v1", replicas=4, name="chat", *, image="vllm/vllm-openai", args="[]", spec="", pod=""):
+
+def server(
+    tag="v1", replicas=4, name="chat", *, image="vllm/vllm-openai", args="[]", spec="", pod="", engine=""
+):
     return f"""\
 apiVersion: apps/v1
 kind: Deployment
@@ -21,7 +25,7 @@ spec:
         image: {image}:{tag}
         args: {args}
         resources: {{limits: {{nvidia.com/gpu: 2}}}}
-"""
+""" + (f"        {engine}\n" if engine else "")
 
 
 def website(tag="v1", replicas=4):

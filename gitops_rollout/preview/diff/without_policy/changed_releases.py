@@ -27,8 +27,11 @@ class ChangedReleases:
     waiting: tuple[dict[tuple[str, ...], Release], ...] = field(default_factory=lambda: ({}, {}))
     """The releases that have not been rendered, by the identity of their sites."""
 
-    def render(self, shared: Set[str]) -> Iterator[tuple[int, Site]]:
-        """Yield the sites of the releases that changed, or may use a changed object named in `shared`."""
+    def render(self, shared: Set[str], linked: Set[str]) -> Iterator[tuple[int, Site]]:
+        """Yield the sites of the releases that changed, or may use a changed object named in `shared`.
+
+        `linked` are the names on the way of a changed object's requests.
+        """
         old, new = self.waiting
         unpaired = old.keys() ^ new.keys()
         due = {}
@@ -37,7 +40,9 @@ class ChangedReleases:
             # A release that only one side has here may have moved.
             places = [name] if name in others else unpaired & others.keys()
             is_same = any(others[place].fingerprint == release.fingerprint for place in places)
-            may_use = name in others and server_signs.release_may_use(self.sides[1].builder, release, shared)
+            may_use = name in others and server_signs.release_may_use(
+                self.sides[1].builder, release, shared | linked
+            )
             if not is_same or may_use or self.findings.reports_all:
                 due[name] = is_same
         for name, is_same in due.items():

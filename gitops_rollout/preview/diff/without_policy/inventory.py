@@ -52,10 +52,11 @@ class Inventory(ChartRenderer):
         """The builds of the `other` side are reused."""
         files = SourceFiles(location.tree, location.commit, {}, reader.cache, reader.settings.limits)
         source_reader = reader.source_reader(location)
-        builder = Builder(files, reader.pipeline, source_reader.parser)
-        builder.outputs = other.builder.outputs if other else {}
-        self._folders = SyncFolders(location.tree, location.commit, url)
-        survey = Survey(files, reader.pipeline, [path for path in source_reader.paths if path])
+        builder = Builder(
+            files, reader.pipeline_of(location), source_reader.parser, other.builder if other else None
+        )
+        self._folders = SyncFolders(location.tree, location.commit, url, manifests=builder.manifests)
+        survey = Survey(files, reader.pipeline_of(location), [path for path in source_reader.paths if path])
         super().__init__(SyncGraph(builder, self._folders), survey, source_reader)
         self.follow_charts()
 

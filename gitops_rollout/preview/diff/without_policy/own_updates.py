@@ -23,6 +23,7 @@ from gitops_rollout.preview.diff.without_policy.pod_sets import (
     list_pod_sets,
 )
 from gitops_rollout.preview.diff.without_policy.related_objects import find_autoscaler_minimum
+from gitops_rollout.preview.diff.without_policy.request_paths import RequestPath, find_breaks
 from gitops_rollout.preview.diff.workloads import WorkloadComparison, added_problems
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.workloads.accelerators import CLAIM_FIELDS, count_claimed_devices
@@ -40,7 +41,7 @@ class ServerVersion:
     key: ObjectKey
     written: Object
     neighbours: Mapping[ObjectKey, Object]
-    """The objects that are deployed with it."""
+    """The objects that may be in its cluster."""
     runtimes: Sequence[Object]
     edited_configs: Sequence[tuple[str, str]]
     """The kind and name of each object that it uses, and that has new content."""
@@ -62,6 +63,18 @@ class ServerVersion:
             for other, claim in self.neighbours.items()
             if other.namespace == self.key.namespace and other.kind in CLAIM_FIELDS
         }
+
+    @cached_property
+    def volume_claims(self) -> dict[str, Object]:
+        return {
+            other.name: claim
+            for other, claim in self.neighbours.items()
+            if (other.namespace, other.kind) == (self.key.namespace, "PersistentVolumeClaim")
+        }
+
+    @cached_property
+    def path(self) -> RequestPath:
+        return RequestPath(self.key.namespace, self.written, self.neighbours)
 
     @cached_property
     def parts(self) -> list[PodSet]:
@@ -95,7 +108,21 @@ def compare_server(
     kind = None if old_problems or problems else kind
     impact = _compare_specs(kind, was, now) if kind else _compare_parts(old, new)
     workload = WorkloadComparison(now.key, _add_configs(impact, kind, new), was, now)
-    return _describe_downtime(workload, kind, old, new), added_problems(old_problems, problems)
+    workload = note_breaks(_describe_downtime(workload, kind, old, new), old.path, new.path)
+    return workload, added_problems(old_problems, problems)
+
+
+def note_breaks(workload: WorkloadComparison, old: RequestPath, new: RequestPath) -> WorkloadComparison:
+    """Warn of the links between the clients and a server that a change breaks."""
+    if not (breaks := find_breaks(old, new)):
+        return workload
+    warnings = (Problem(code="PATH_BROKEN", message=f"requests may fail: {each}") for each in breaks)
+    return replace(
+        workload,
+        impact=replace(workload.impact, warnings=(*workload.impact.warnings, *warnings)),
+        downtime=max(workload.downtime, Downtime.UNKNOWN),
+        is_cut_off=True,
+    )
 
 
 def describe_lone_server(
@@ -230,13 +257,26 @@ def _describe_downtime(
         )
         restarted = {part.name for part in impact.components if part.verdict is not Verdict.SCALE_ONLY}
         parts = [part for part in new.parts if part.name in restarted and part.replicas]
-        updates = [describe_update(part) for part in parts]
+        updates = [describe_update(part, new.volume_claims) for part in parts]
         downtime = max((each for each, _ in updates), default=Downtime.UNKNOWN)
         for part, (_, sentence) in zip(parts, updates, strict=True):
             if sentence:
                 messages.append(f"{part.name}: {sentence}" if len(new.parts) > 1 else sentence)
+        if downtime < Downtime.UNKNOWN and not _keeps_old_pods(old, new):
+            downtime = Downtime.UNKNOWN
+            messages.append(
+                "With the new selector or port, the old pods get no requests while new ones load."
+            )
     notes = (*map(create_note, messages), *_note_count(new))
     return replace(workload, impact=replace(impact, notes=notes), downtime=downtime, is_certain=is_certain)
+
+
+def _keeps_old_pods(old: ServerVersion, new: ServerVersion) -> bool:
+    """Return whether the old pods still get requests once the other objects have changed."""
+    meanwhile = replace(new.path, server=old.written)
+    has_same_selector = at(old.written, "spec", "selector") == at(new.written, "spec", "selector")
+    is_selected = old.path.backends.keys() <= meanwhile.backends.keys()
+    return has_same_selector and is_selected and not find_breaks(old.path, meanwhile)
 
 
 def _note_count(server: ServerVersion) -> Iterator[Problem]:

@@ -5,14 +5,17 @@ A field shapes the pods unless it is listed here as harmless.
 
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
+from functools import partial
 
+from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.impact import ComponentImpact, Verdict
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import DeviceClaims
+from gitops_rollout.preview.diff.without_policy.update_doubts import list_doubts
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.workloads.deployment.manifest import COMPONENT, CONTROLS
 from gitops_rollout.workloads.values import count_pod_gpus, read_count, without
@@ -62,6 +65,8 @@ class PodSet:
     """In each replica."""
     strategy: Object | None = None
     """In the form of a Deployment's; None if it is not known."""
+    templates: Sequence[Object] = ({},)
+    """Of a replica's pods. The first gets the requests."""
 
     @property
     def partition(self) -> int:
@@ -121,7 +126,9 @@ def _read_replicas(kind: str, value: Object, claims: DeviceClaims) -> PodSet:
     elif kind == "StatefulSet":
         limits = _ONE_BY_ONE | mapping(at(spec, "updateStrategy", "rollingUpdate"))
         strategy = {"type": at(spec, "updateStrategy", "type"), "rollingUpdate": limits}
-    return PodSet(COMPONENT, shape, replicas, 1, count_pod_gpus(template, claims), strategy)
+    return PodSet(
+        COMPONENT, shape, replicas, 1, count_pod_gpus(template, claims), strategy, [mapping(template)]
+    )
 
 
 def _read_groups(name: str, spec: Object, claims: DeviceClaims) -> PodSet:
@@ -133,7 +140,8 @@ def _read_groups(name: str, spec: Object, claims: DeviceClaims) -> PodSet:
     gpus = count_pod_gpus(leader, claims) + (size - 1) * count_pod_gpus(worker, claims)
     limits = _ONE_BY_ONE | mapping(at(spec, "rolloutStrategy", "rollingUpdateConfiguration"))
     replicas = read_count(spec.get("replicas"), 1)
-    return PodSet(name, without(spec, HARMLESS_FIELDS), replicas, size, gpus, {"rollingUpdate": limits})
+    shape, templates = without(spec, HARMLESS_FIELDS), [mapping(leader), mapping(worker)]
+    return PodSet(name, shape, replicas, size, gpus, {"rollingUpdate": limits}, templates)
 
 
 def _read_roles(spec: Object, claims: DeviceClaims) -> Iterator[PodSet]:
@@ -163,7 +171,15 @@ def _read_inference_service(spec: Object, runtimes: list[Object], claims: Device
             pods=0 if "workerSpec" in part else 1,
             gpus=0 if "workerSpec" in part else gpus,
             strategy=None if "workerSpec" in part else mapping(part.get("deploymentStrategy")),
+            templates=[_merge_predictor(part, used)],
         )
+
+
+def _merge_predictor(part: Object, runtimes: Sequence[Object]) -> Object:
+    """Return a pod template in which the model's fields replace those of its runtime's first container."""
+    pod: Object = {name: value for layer in (*runtimes, part) for name, value in layer.items()}
+    first, *others = sequence(pod.get("containers")) or [{}]
+    return {"spec": pod | {"containers": [mapping(first) | mapping(part.get("model")), *others]}}
 
 
 def _read_llm_service(spec: Object, runtimes: list[Object], claims: DeviceClaims) -> Iterator[PodSet]:
@@ -201,8 +217,11 @@ def is_stopped(before: Sequence[ComponentImpact], after: Sequence[ComponentImpac
     return bool(remaining) and not any(part.pods for part in remaining)
 
 
-def describe_update(part: PodSet) -> tuple[Downtime, str]:
-    """Describe how the controller replaces the pods; the sentence is empty if that is not known."""
+def describe_update(part: PodSet, claims: Mapping[str, Object]) -> tuple[Downtime, str]:
+    """Describe how the controller replaces the pods; the sentence is empty if that is not known.
+
+    `claims` are the namespace's PersistentVolumeClaims by name.
+    """
     replicas = part.replicas
     if part.strategy is None:
         return Downtime.UNKNOWN, ""
@@ -218,9 +237,22 @@ def describe_update(part: PodSet) -> tuple[Downtime, str]:
     sentence = f"Rolling update: up to {extra}, and up to {down} of {replicas} unavailable"
     if down == replicas:
         return Downtime.DURING_UPDATE, f"{sentence}, so {_OUTAGE}."
+    downtime = Downtime.NONE
     if gpus and not down:
-        return Downtime.NEEDS_SPARE_GPUS, f"{sentence}. Without free GPUs, it cannot start."
-    return Downtime.NONE, f"{sentence}."
+        downtime, sentence = Downtime.NEEDS_SPARE_GPUS, f"{sentence}. Without free GPUs, it cannot start"
+    doubts = [*list_doubts([*map(partial(_mount_model, part), part.templates)], claims, surges=surge > 0)]
+    return Downtime.UNKNOWN if doubts else downtime, " ".join([f"{sentence}.", *doubts])
+
+
+def _mount_model(part: PodSet, template: Object) -> Object:
+    """Add the volume that KServe mounts for a model's `pvc://` address."""
+    volumes = [*sequence(at(template, "spec", "volumes"))]
+    volumes += [{"persistentVolumeClaim": {"claimName": name}} for name in list_model_claims(part.shape)]
+    return with_at(template, ("spec", "volumes"), volumes)
+
+
+def list_model_claims(spec: Json) -> list[str]:
+    return [string.split("/")[2] for string in iter_strings(spec) if string.startswith("pvc://")]
 
 
 def _scale(limit: Json, replicas: int) -> float:

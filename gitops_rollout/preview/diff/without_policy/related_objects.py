@@ -4,12 +4,21 @@ from collections.abc import Mapping
 
 from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.json_values import Object, at, mapping, text
-from gitops_rollout.api.semantics.paths import find_fields
-from gitops_rollout.preview.diff.without_policy.pod_sets import RUNTIME_KINDS, list_runtime_names
+from gitops_rollout.preview.diff.without_policy.pod_sets import (
+    RUNTIME_KINDS,
+    list_model_claims,
+    list_runtime_names,
+)
+from gitops_rollout.preview.diff.without_policy.request_paths import (
+    BACKEND_KINDS,
+    ROUTE_ENDINGS,
+    RequestPath,
+    list_backend_links,
+    selects,
+)
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.workloads.changes.references import find_references, produced_object
 
-_BACKEND_KINDS = ("Service", "InferencePool")
 _AUTOSCALER_MINIMUMS = {"HorizontalPodAutoscaler": "minReplicas", "ScaledObject": "minReplicaCount"}
 
 
@@ -20,25 +29,24 @@ def is_related(
     server: Object,
     neighbours: Mapping[ObjectKey, Object],
 ) -> bool:
-    """`neighbours` are the objects that are deployed with the server."""
+    """`neighbours` are the objects that may be in the server's cluster."""
     if key.kind == "Namespace":
         return key.name == server_key.namespace
     if key.kind in RUNTIME_KINDS:
         return is_runtime_of(key, server_key, server)
+    if key.kind.endswith(ROUTE_ENDINGS):
+        backends = RequestPath(server_key.namespace, server, neighbours).backends
+        # An operator names the Service after the server.
+        names = {server_key.name, *(backend.name for backend in backends)}
+        targets = [(link.target.namespace, link.target.name) for link in list_backend_links(key, value)]
+        targets = targets or [(key.namespace, string) for string in iter_strings(value.get("spec"))]
+        return any(namespace == server_key.namespace and name in names for namespace, name in targets)
     if key.namespace not in ("", server_key.namespace):
         return False
-    if key.kind in _BACKEND_KINDS:
-        return _selects(value, server)
-    if key.kind.endswith(("Route", "Ingress")):
-        backends = {server_key.name}
-        for other, backend in neighbours.items():
-            if other.kind in _BACKEND_KINDS and _selects(backend, server):
-                backends.add(other.name)
-        return not backends.isdisjoint(iter_strings(value.get("spec")))
+    if key.kind in BACKEND_KINDS:
+        return selects(value, server)
     named = set(find_references(server.get("spec")))
-    for string in iter_strings(server.get("spec")):
-        if string.startswith("pvc://"):
-            named.add(("PersistentVolumeClaim", string.split("/")[2]))
+    named.update(("PersistentVolumeClaim", name) for name in list_model_claims(server.get("spec")))
     return produced_object(value) in named
 
 
@@ -59,9 +67,3 @@ def find_autoscaler_minimum(server_key: ObjectKey, neighbours: Mapping[ObjectKey
                 minimum = at(value, "spec", _AUTOSCALER_MINIMUMS[key.kind])
                 return max(1, minimum) if isinstance(minimum, int) else 1
     return None
-
-
-def _selects(backend: Object, server: Object) -> bool:
-    selector = mapping(at(backend, "spec", "selector", "matchLabels") or at(backend, "spec", "selector"))
-    pod_labels = (mapping(labels) for _, labels in find_fields(server.get("spec"), ("labels",)))
-    return bool(selector) and any(selector.items() <= labels.items() for labels in pod_labels)

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
+from typing import NamedTuple
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object, at, sequence, text
@@ -21,24 +22,42 @@ from gitops_rollout.infra.git.local_trees import ask_checkout
 from gitops_rollout.infra.ports import Entry
 from gitops_rollout.preview.diff.comparison import Comparison, compare_locations
 from gitops_rollout.preview.diff.locations import Location, display_name
+from gitops_rollout.preview.diff.objects import Action
 from gitops_rollout.preview.diff.read_side import SideReader
 from gitops_rollout.preview.diff.without_policy.changed_releases import ChangedReleases
 from gitops_rollout.preview.diff.without_policy.findings import Findings
 from gitops_rollout.preview.diff.without_policy.inventory import Inventory, name_targets
-from gitops_rollout.preview.diff.without_policy.own_updates import create_note
-from gitops_rollout.preview.diff.without_policy.pod_sets import RUNTIME_KINDS
+from gitops_rollout.preview.diff.without_policy.own_updates import create_note, note_breaks
+from gitops_rollout.preview.diff.without_policy.pod_sets import RUNTIME_KINDS, list_model_claims
+from gitops_rollout.preview.diff.without_policy.request_paths import (
+    BACKEND_KINDS,
+    ROUTE_ENDINGS,
+    RequestPath,
+    is_on_path,
+    list_backend_links,
+    list_parents,
+    read_selector,
+)
 from gitops_rollout.preview.diff.without_policy.server_signs import (
+    files_may_serve,
+    list_affected,
     reader_may_serve,
     remote_parts_may_serve,
     target_may_serve,
 )
 from gitops_rollout.preview.diff.without_policy.servers import SiteChanges, compare_sites, hide_chart_values
-from gitops_rollout.preview.diff.without_policy.unread_files import is_optional_values, report_unread_file
+from gitops_rollout.preview.diff.without_policy.unread_files import (
+    is_illegible,
+    is_optional_values,
+    report_illegible_file,
+    report_outside_file,
+    report_unread_file,
+)
 from gitops_rollout.preview.diff.workloads import WorkloadComparison
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.helm.release import NamedChart
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
-from gitops_rollout.source.model_servers import mentions_engine, shows_server
+from gitops_rollout.source.model_servers import mentions_engine, runs_model, shows_server
 from gitops_rollout.source.parsed_source import ObjectKey, unreachable_source
 from gitops_rollout.source.passthrough.reference_index import key_of
 from gitops_rollout.source.survey.builds import Built
@@ -47,7 +66,7 @@ from gitops_rollout.source.survey.site import Site
 from gitops_rollout.source.survey.targets import Target, assume_target
 from gitops_rollout.source.survey.units import contains, sample_rank
 from gitops_rollout.source.workload_mentions import declares_workload
-from gitops_rollout.workloads.changes.references import produced_object
+from gitops_rollout.workloads.changes.references import find_references, produced_object
 from gitops_rollout.workloads.registry import parse_workload_reference
 
 type _Identity = tuple[str, ...]
@@ -60,8 +79,19 @@ _SHARED_KIND = re.compile(
     + "|".join(RUNTIME_KINDS)
 )
 """The kinds that a sync object, a release or a pod in another folder may refer to."""
+_PATH_KINDS = rf"{'|'.join(BACKEND_KINDS)}|\w*({'|'.join(ROUTE_ENDINGS)})".encode()
+_DECLARED_KIND = rb"""(^|[{,"] ?)kind"?: *["']?(%b)\b"""
+_PATH_KIND = re.compile(_DECLARED_KIND % _PATH_KINDS, re.MULTILINE)
 _TOP_LEVEL_KEY = re.compile(rb"^\w+:", re.MULTILINE)
 _REFUSED_BY_ANY_TOOL = ("KUSTOMIZE_FAILED", "UNREADABLE")
+
+
+class _Link(NamedTuple):
+    """A reason to build the unchanged folders that mention a name, and have a server or one of some kinds."""
+
+    name: str
+    kinds: bytes
+    """A pattern."""
 
 
 def compare_repositories(
@@ -70,7 +100,11 @@ def compare_repositories(
     """Read and compare two locations. With `may_fetch`, the remote charts of changed releases are fetched."""
     search = _Search(reader, (old, new), build_all, may_fetch)
     # Two files or two overlays stand for each other, whatever deploys them. So do charts with given values.
-    is_pair = old.paths != new.paths or any(
+    are_sources = all(
+        not side.origin and set(side.paths) <= set(reader.pipeline_of(side).source.paths)
+        for side in (old, new)
+    )
+    is_pair = (old.paths != new.paths and not are_sources) or any(
         side.is_single_file or side.chart not in (None, NamedChart()) for side in (old, new)
     )
     is_searched = not is_pair and search.is_readable
@@ -82,9 +116,10 @@ def compare_repositories(
     # No pipeline reads such a repository as a whole. The change may be the one that adds the settings.
     if search.was_foreign and result.before.problems and result.after.problems:
         return search.compare_all()
-    search.governed = frozenset(search.list_governed(result))
+    search.pipeline_result = result
     has_release = any(change.key.kind == "HelmRelease" for change in result.objects)
     found = search.compare(assumes_targets=bool(result.not_compared or result.errors or has_release))
+    search.report_outside_files()
     rendered = {
         display_name(path, side.prefix, side.origin) for side in (old, new) for path in search.released
     }
@@ -113,12 +148,14 @@ def _add_servers(result: Comparison, found: SiteChanges, reader: SideReader) -> 
     changed = {change.key for change in result.objects}
     namespaces = {key.namespace for key in changed if key.kind in ("ConfigMap", "Secret")}
     has_runtime = any(key.kind in RUNTIME_KINDS for key in changed)
+    has_path = any(is_on_path(key) for key in changed)
     keys = {
         key
         for key in (*result.before.passthrough, *result.after.passthrough)
         if key in changed
-        or (key.kind in ("Deployment", "StatefulSet") and key.namespace in namespaces)
+        or (key.kind in ("Deployment", "StatefulSet") and (has_path or key.namespace in namespaces))
         or (has_runtime and key.kind.endswith("InferenceService"))
+        or (changed and (is_on_path(key) or key.kind == "PersistentVolumeClaim"))
         if not is_among(key, (*found.workloads, *result.workloads))
     }
     before, after = (
@@ -133,16 +170,35 @@ def _add_servers(result: Comparison, found: SiteChanges, reader: SideReader) -> 
         if notes and server.key.kind != "Deployment":
             impact = replace(server.impact, notes=(*server.impact.notes, *map(create_note, notes)))
             servers[index] = replace(server, impact=impact)
-    runtimes = {change.key: change for change in passed.objects if change.key.kind in RUNTIME_KINDS}
+    needed = {
+        change.key: change
+        for change in (*passed.objects, *found.objects)
+        if change.key.kind in RUNTIME_KINDS
+        or (change.action is Action.CHANGED and change.concerns_model and change.may_restart)
+    }
     objects = [
         *(
-            runtimes.get(change.key) or hide_chart_values(change)
+            needed.get(change.key) or hide_chart_values(change)
             for change in result.objects
             if not is_among(change.key, servers)
         ),
         *(change for change in found.objects if change.key not in changed and change.may_restart),
     ]
-    return replace(result, workloads=[*result.workloads, *servers], objects=objects)
+    governed = [
+        _follow_clients(workload, before[0], after[0]) if has_path else workload
+        for workload in result.workloads
+    ]
+    return replace(result, workloads=[*governed, *servers], objects=objects)
+
+
+def _follow_clients(workload: WorkloadComparison, before: Site, after: Site) -> WorkloadComparison:
+    """Check the way to a workload with a policy. During a rollout, the pass holds back such edits itself."""
+    if not workload.old or not workload.new or workload.impact.restarts:
+        return workload
+    old, new = (
+        RequestPath(workload.key.namespace, workload.new.text, site.objects) for site in (before, after)
+    )
+    return note_breaks(workload, old, new)
 
 
 @dataclass
@@ -153,12 +209,14 @@ class _Search:
     locations: tuple[Location, Location]
     build_all: bool
     may_fetch: bool
-    governed: frozenset[tuple[str, str]] | None = None
-    """The kinds and names of the objects that a pipeline rolls out or renders; None if there is none."""
+    pipeline_result: Comparison | None = None
+    """The comparison of the pipeline's own objects; None if there is no pipeline."""
     skipped: int = 0
     released: set[str] = field(default_factory=set)
     """The charts and values files of the releases."""
     _inputs: set[str] = field(default_factory=set)
+    _built: set[str] = field(default_factory=set)
+    """The inputs of the targets that were compared."""
     _sites: tuple[list[Site], list[Site]] = field(default_factory=lambda: ([], []))
 
     @cached_property
@@ -174,7 +232,12 @@ class _Search:
         checkout = locate_checkout(None, self.locations[1].root or Path.cwd())
         url = self.reader.pipeline.source.url or (checkout.url if checkout else "")
         old = Inventory(self.reader, self.locations[0], url)
-        return [old, Inventory(self.reader, self.locations[1], url, old)]
+        new = Inventory(self.reader, self.locations[1], url, old)
+        # One that is applied on only one side was switched on or off.
+        unapplied = old.graph.list_unapplied() & new.graph.list_unapplied()
+        for side in (old, new):
+            side.graph.follow_unapplied(unapplied)
+        return [old, new]
 
     @cached_property
     def _changed(self) -> dict[str, tuple[Location, Entry]]:
@@ -208,8 +271,14 @@ class _Search:
     @cached_property
     def _scope(self) -> Sequence[str]:
         """The folders that the user named. Servers without a policy may lie outside a pipeline's."""
-        paths = self.locations[1].paths
-        return ("",) if set(paths) == set(self.reader.pipeline.source.paths) else paths
+        return ("",) if self.reader.is_whole(self.locations[1]) else self.locations[1].paths
+
+    @cached_property
+    def _source_paths(self) -> list[str]:
+        """The folders that any pipeline reads on either side."""
+        own = filter(None, (side.pipeline for side in self.locations))
+        pipelines = (*self.reader.settings.pipelines, *own)
+        return [path for pipeline in pipelines for path in pipeline.source.paths] or [""]
 
     def _is_wanted(self, *paths: str) -> bool:
         return any(contains(folder, path) for folder in self._scope for path in paths)
@@ -271,7 +340,12 @@ class _Search:
             unrelated=self.findings.unrelated,
         )
 
-    def list_governed(self, result: Comparison) -> Iterator[tuple[str, str]]:
+    @cached_property
+    def _governed(self) -> frozenset[tuple[str, str]]:
+        """The kinds and names of the objects that a pipeline rolls out or renders."""
+        return frozenset(self._list_governed(self.pipeline_result) if self.pipeline_result else ())
+
+    def _list_governed(self, result: Comparison) -> Iterator[tuple[str, str]]:
         for source in (result.before, result.after):
             yield from ((key.kind, key.name) for key in (*source.specs, *source.refused))
         for side in self._sides:
@@ -286,14 +360,22 @@ class _Search:
         self._inputs.update(path for target in (*old.values(), *new.values()) for path in target.inputs)
         waiting = {name: (old.get(name), new.get(name)) for name in new | old}
         shared: set[str] = set()
+        linked: set[_Link] = set()
         while True:
-            due = [name for name, pair in waiting.items() if self._may_differ(*pair, shared)]
+            due = [name for name, pair in waiting.items() if self._may_differ(*pair, shared, linked)]
             for name in due:
                 self._build(name, waiting.pop(name))
-            for index, site in self._releases.render(shared):
+            for index, site in self._releases.render(shared, {link.name for link in linked}):
                 self._sites[index].append(site)
-            known, shared = shared, shared | self._list_changed_shared()
-            if shared == known:
+            known = len(shared) + len(linked)
+            for key, value in self._list_changed_objects():
+                shared.update([produced_object(value)[1]] if _SHARED_KIND.fullmatch(key.kind) else ())
+                linked.update(_list_links(key, value))
+            names = {link.name for link in linked}
+            for key, value in (item for site in self._sites[1] for item in site.objects.items()):
+                if key.kind in BACKEND_KINDS and key.name in names:
+                    linked.update(_list_links(key, value))
+            if len(shared) + len(linked) == known:
                 break
         self.skipped += sum(_needs_kustomize(new[name]) for name in waiting if name in new)
         self.skipped += len(self._releases.waiting[1])
@@ -324,76 +406,99 @@ class _Search:
             if not is_sample and not any(map(side.graph.find_disabled, (target.folder, *target.entries))):
                 yield target
 
-    def _may_differ(self, old: Target | None, new: Target | None, shared: set[str]) -> bool:
+    def _may_differ(
+        self, old: Target | None, new: Target | None, shared: Set[str], linked: Set[_Link]
+    ) -> bool:
         """`shared` are the names of changed objects that the target may refer to."""
         present = [target for target in (old, new) if target]
         if any(target.is_chart for target in present):
             return True  # its release has a fingerprint
         content = b"".join(map(_read_inputs, present))
-        if self.governed is not None and not _UNMANAGED_KIND.search(content):
+        if self.pipeline_result and not (_UNMANAGED_KIND.search(content) or _PATH_KIND.search(content)):
             return False
-        if (
-            self.build_all
-            or not old
-            or not new
-            or not self._changed.keys().isdisjoint(old.inputs | new.inputs)
-        ):
-            return True
-        if (old.source, old.namespace) != (new.source, new.namespace) or self._changes_revision(old, new):
+        if self.build_all or not old or not new or self._is_edited(old, new):
             return True
         if self._changes_chart and b"HelmRelease" in content and b"GitRepository" in content:
             return True
         content += json.dumps([new.source.get("postBuild"), new.namespace]).encode()
-        return any(name.encode() in content for name in shared) and (
+        links = [link for link in linked if link.name.encode() in content]
+        if any(
+            link.kinds and re.search(_DECLARED_KIND % link.kinds, content, re.MULTILINE) for link in links
+        ):
+            return True
+        return (bool(links) or any(name.encode() in content for name in shared)) and (
             b"valuesFrom" in content or mentions_engine(content) or target_may_serve(new)
+        )
+
+    def _is_edited(self, old: Target, new: Target) -> bool:
+        return (
+            not self._changed.keys().isdisjoint(old.inputs | new.inputs)
+            or (old.source, old.namespace) != (new.source, new.namespace)
+            or self._changes_revision(old, new)
         )
 
     def _changes_revision(self, old: Target, new: Target) -> bool:
         return self._sides[0].list_revisions(old.syncer) != self._sides[1].list_revisions(new.syncer)
 
-    def _list_changed_shared(self) -> set[str]:
+    def _list_changed_objects(self) -> list[tuple[ObjectKey, Object]]:
+        """Return each version of the objects that differ."""
         old, new = (
             {(site.identity, key): value for site in sites for key, value in site.objects.items()}
             for sites in self._sites
         )
-        changed = [
-            (place[1], new.get(place) or old[place])
-            for place in old | new
-            if old.get(place) != new.get(place)
-        ]
-        return {produced_object(value)[1] for key, value in changed if _SHARED_KIND.fullmatch(key.kind)}
+        changed = [place for place in old | new if old.get(place) != new.get(place)]
+        return [(place[1], side[place]) for place in changed for side in (old, new) if place in side]
 
     def _build(self, name: _Identity, pair: tuple[Target | None, Target | None]) -> None:
         """Add a target's site and releases to both sides, or to neither."""
         targets = {index: target for index, target in enumerate(pair) if target}
+        self._built.update(path for target in targets.values() for path in target.inputs)
         if self._is_pinned(*pair):
             return
         built: dict[int, list[Built]] = {}
+        failures: dict[int, NotBuilt] = {}
         for index, target in targets.items():
             try:
                 built[index] = [] if target.is_chart else self._select(self._sides[index], target)
             except NotBuilt as error:
-                may_serve = any(map(target_may_serve, targets.values()))
-                is_new = built and error.problem.code in _REFUSED_BY_ANY_TOOL  # the old side was built
-                if is_new and (may_serve or self.build_all):
-                    self.findings.errors.append(error.problem.within(target.folder or ".", 0))
-                title = title_site(target)
-                self.findings.add_unknown(
-                    target.folder, title, str(error), error.problem.code, may_serve=may_serve
-                )
-                return
+                failures[index] = error
+        if failures:
+            self._report_failure(targets, failures)
+            return
         for index, target in targets.items():
             site = self._sides[index].place(name, target, built[index])
             self._sites[index].append(site)
             for release in self._sides[index].list_releases(site, target, built[index]):
                 self.released |= release.inputs
                 key = key_of(release.documents[0].value)
-                if (key.kind, key.name) not in (self.governed or ()):
+                if (key.kind, key.name) not in self._governed:
                     self._releases.waiting[index][release.site.identity] = release
-        manifests = {
-            file for objects in built.values() for file, _ in objects if "kustomization." not in file
-        }
+        files = {file for objects in built.values() for file, _ in objects}
+        files.update(*(self._list_taken(self._sides[index], target) for index, target in targets.items()))
+        manifests = {file for file in files if "kustomization." not in file}
         self._report_unbuilt_parts(targets[min(targets)], targets[max(targets)], manifests)
+
+    def _report_failure(self, targets: Mapping[int, Target], failures: Mapping[int, NotBuilt]) -> None:
+        target, error = targets[max(failures)], failures[max(failures)]
+        is_broken = error.problem.code in _REFUSED_BY_ANY_TOOL
+        first, last = targets[min(targets)], targets[max(targets)]
+        edits = self._changed.keys() & (first.inputs | last.inputs)
+        concerned = {each: each.inputs for each in targets.values()}
+        may_serve = any(map(target_may_serve, concerned))
+        if is_broken and len(failures) == 2 and edits and first.source == last.source:
+            # Nothing was deployed from it before either, so only the edited parts count.
+            concerned = {each: list_affected(each, edits) for each in concerned}
+            may_serve = any(files_may_serve(each.builder, paths) for each, paths in concerned.items())
+        if is_broken and may_serve and target.is_assumed and not self.build_all:
+            own = (files_may_serve(each.builder, paths - self._reached) for each, paths in concerned.items())
+            if not any(own):  # sync objects lead to its servers, which were compared there
+                self.findings.add_skipped(target.folder, f"no sync object deploys it, and {error}")
+                return
+        if is_broken and failures.keys() == {1} and 0 in targets and (may_serve or self.build_all):
+            self.findings.errors.append(error.problem.within(target.folder or ".", 0))
+        self.findings.add_unknown(
+            target.folder, title_site(target), str(error), error.problem.code, may_serve=may_serve
+        )
 
     def _report_unbuilt_parts(self, first: Target, last: Target, manifests: Set[str]) -> None:
         if first is not last and self._changes_revision(first, last):
@@ -441,27 +546,28 @@ class _Search:
     def _select(self, side: Inventory, target: Target) -> list[Built]:
         """Return a target's objects, without those that others own or the user did not ask for."""
         objects = side.build(target, self._changed.keys())
-        taken: Set[str] = set()
-        if target.is_assumed and not target.is_flux:
-            taken = self._reached
-        elif target.is_assumed and target in side.graph.targets:  # it stands for the bootstrap object
-            taken = {path for other in side.graph.targets if not other.is_assumed for path in other.inputs}
+        taken = self._list_taken(side, target)
         objects = [built for built in objects if built.file not in taken]
         if not self._is_wanted(target.file, target.folder):
             named = side.builder.list_read(self._scope)
             objects = [built for built in objects if built.file in named or self._is_wanted(built.file)]
-        if self.governed is None:
+        if self.pipeline_result is None:
             return objects
-        paths = [path for pipeline in self.reader.settings.pipelines for path in pipeline.source.paths]
-        read = side.builder.list_read(paths or [""])
+        read = side.builder.list_read(self._source_paths)
         if target.folder in side.builder.kustomizations and target.folder not in read:
             return objects  # another environment
         return [built for built in objects if not (built.file in read and self._has_policy(built.value))]
 
+    def _list_taken(self, side: Inventory, target: Target) -> Set[str]:
+        """Return the files that a guessed target leaves to the real ones."""
+        if target.is_assumed and target in side.graph.targets:  # it stands for the bootstrap object
+            return {path for other in side.graph.targets if not other.is_assumed for path in other.inputs}
+        return self._reached if target.is_assumed and not _is_overlay(target) else frozenset()
+
     def _has_policy(self, value: Object) -> bool:
         key = key_of(value)
         kind = self.reader.kinds.get((key.group, key.kind))
-        return kind is not None and (not kind.needs_opt_in or (key.kind, key.name) in (self.governed or ()))
+        return kind is not None and (not kind.needs_opt_in or (key.kind, key.name) in self._governed)
 
     def _report_secret_variables(self, targets: Mapping[_Identity, Target], shared: set[str]) -> None:
         for site in self._sites[1]:
@@ -485,16 +591,55 @@ class _Search:
                 may_serve = any(reader_may_serve(side, title) for side in self._sides)
                 self.findings.add_unknown(file, title, cause, may_serve=may_serve)
 
+    def report_outside_files(self) -> None:
+        """Name the changed manifests of servers that neither a pipeline nor a compared target reads."""
+        sources = self._source_paths
+        outside = {path for path in self._changed if not any(contains(folder, path) for folder in sources)}
+        for side in self._sides if outside else ():
+            outside -= side.builder.list_read(sources)
+        for path in sorted(filter(self._is_wanted, outside - self._built - self.released)):
+            report_outside_file(self._sides, path, self.findings)
+
     def _report_unread_files(self) -> None:
         released = dict.fromkeys(self.released)
         for path, (location, entry) in sorted(self._changed.items()):
             is_in_release = path in released or (is_within(path, released) and not is_optional_values(path))
-            if not (path in self._inputs or is_in_release or path.startswith(".")) and self._is_wanted(path):
+            if is_in_release or not self._is_wanted(path):
+                continue
+            if is_illegible(self._sides, entry):
+                report_illegible_file(self._sides, entry, self.findings)
+            elif not (path in self._inputs or path.startswith(".")):
                 report_unread_file(self._sides, location, entry, self.findings)
+
+
+def _list_links(key: ObjectKey, value: Object) -> Iterator[_Link]:
+    """Yield the next steps on a client's way through a changed object, in both directions."""
+    if key.kind == "Gateway":
+        yield _Link(key.name, b"")  # it has too many routes to build them all
+    elif key.kind in BACKEND_KINDS:
+        yield _Link(key.name, _PATH_KINDS)
+        yield from (_Link(text(label), b"") for label in read_selector(value).values() if text(label))
+    elif key.kind.endswith(ROUTE_ENDINGS):
+        yield from (_Link(link.target.name, _PATH_KINDS) for link in list_backend_links(key, value))
+        yield from (_Link(link.target.name, b"Gateway") for link in list_parents(key, value))
+    elif runs_model(key, value):
+        yield _Link(key.name, _PATH_KINDS)
+        claims = (name for kind, name in find_references(value) if kind == "PersistentVolumeClaim")
+        for name in (*claims, *list_model_claims(value)):
+            yield _Link(name, b"PersistentVolumeClaim")
 
 
 def _has_own_document(side: Inventory) -> bool:
     return any(map(_OWN_DOCUMENT.search, side.builder.contents.values()))
+
+
+def _is_overlay(target: Target) -> bool:
+    """Return whether a folder makes objects of its own. A mere list of its files and subfolders does not."""
+    parsed = target.builder.kustomizations.get(target.folder)
+    if not target.is_flux or parsed is None:
+        return target.is_flux
+    is_list = parsed.fields <= {"apiversion", "kind", "resources"}
+    return not (is_list and all(contains(target.folder, path) for path in target.inputs))
 
 
 def _read_inputs(target: Target) -> bytes:

@@ -78,13 +78,34 @@ def target_may_serve(target: Target) -> bool:
     return spec_may_serve(target.title, target.source) or files_may_serve(target.builder, files)
 
 
+def list_affected(target: Target, edits: Set[str]) -> frozenset[str]:
+    """Return the edited inputs of a target, and all inputs of the kustomizations that name them."""
+    builder = target.builder
+    parsed = {
+        folder: builder.kustomizations[folder] for folder in target.inputs & builder.kustomizations.keys()
+    }
+    named = {
+        folder: {*each.resource_paths, *each.file_paths, builder.kustomization_file(folder)}
+        for folder, each in parsed.items()
+    }
+    folders = {folder for folder, paths in named.items() if paths & edits}
+    # A component changes the objects of its users.
+    if any(parsed[folder].is_component for folder in folders):
+        return target.inputs
+    return builder.list_inputs([*folders, *edits])
+
+
 def remote_parts_may_serve(target: Target, manifests: Set[str]) -> bool:
     """Judge a folder's remote bases and charts by all its inputs but the `manifests` that were built."""
     builder = target.builder
     paths = set(target.inputs - manifests)
     for folder in target.inputs & builder.kustomizations.keys():
-        for _, name in find_fields(builder.kustomizations[folder].value, ("valuesFile",)):
+        parsed = builder.kustomizations[folder]
+        for _, name in find_fields(parsed.value, ("valuesFile",)):
             paths.add(resolve_path(folder, text(name)) or "")
+        components = {resolve_path(folder, text(name)) for name in sequence(parsed.value.get("components"))}
+        if not components.issubset(parsed.resource_paths):  # a remote one may change the built objects
+            paths |= builder.list_inputs([folder])
     return files_may_serve(builder, paths)
 
 

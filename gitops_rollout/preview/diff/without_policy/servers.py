@@ -6,6 +6,7 @@ The same name may occur in several environments, so objects are compared within 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import NamedTuple
 
 from gitops_rollout.api.config_maps import GENERATOR_SUFFIX
@@ -70,6 +71,49 @@ class SiteChanges:
 type _Pair = tuple[_Placed | None, _Placed | None]
 
 
+@dataclass(frozen=True)
+class _Side:
+    """The sites of one version."""
+
+    sites: Sequence[Site]
+    _neighbours: dict[tuple[tuple[str, ...], ObjectKey], dict[ObjectKey, Object]] = field(
+        default_factory=dict
+    )
+
+    @cached_property
+    def _runtimes(self) -> list[_Placed]:
+        return [
+            _Placed(site, key) for site in self.sites for key in site.objects if key.kind in RUNTIME_KINDS
+        ]
+
+    def list_neighbours(self, server: _Placed) -> Mapping[ObjectKey, Object]:
+        """Return the objects that may be in a server's cluster. Those of its own site come first."""
+        identity = server.site.identity
+        if (place := (identity, server.key)) not in self._neighbours:
+            # A site with the same server is another environment.
+            others = (
+                site for site in self.sites if site.identity == identity or server.key not in site.objects
+            )
+            near = (site for site in others if _may_share_cluster(_Placed(site, server.key), server))
+            ordered = sorted(near, key=lambda site: site.identity == identity)
+            self._neighbours[place] = {key: value for site in ordered for key, value in site.objects.items()}
+        return self._neighbours[place]
+
+    def serves(self, other: _Placed | None, server: _Placed) -> bool:
+        if other is None or not _is_beside(other, server):
+            return False
+        return is_related(other.key, other.value, server.key, server.value, self.list_neighbours(server))
+
+    def read_server(self, server: _Placed, configs: Sequence[_Placed]) -> ServerVersion:
+        return ServerVersion(
+            server.key,
+            server.value,
+            neighbours=self.list_neighbours(server),
+            runtimes=[runtime.value for runtime in self._runtimes if self.serves(runtime, server)],
+            edited_configs=[produced_object(each.value) for each in configs if self.serves(each, server)],
+        )
+
+
 def compare_sites(
     before: Sequence[Site], after: Sequence[Site], kinds: Mapping[tuple[str, str], Kind]
 ) -> SiteChanges:
@@ -85,23 +129,20 @@ def compare_sites(
             servers.append((present[0], (old, new)))
         elif change := _compare_object(old, new, present[0]):
             edits.append((change, (old, new)))
+    old_side, side = _Side(before), _Side(after)
     remaining = [new for _, (_, new) in servers if new]
-    result.objects = [_relate(change, pair, remaining, after) for change, pair in edits]
+    result.objects = [_relate(change, pair, remaining, old_side, side) for change, pair in edits]
     configs = [
         new for change, (old, new) in edits if old and new and old.key == new.key and _has_new_data(change)
     ]
-    old_runtimes, runtimes = (
-        [_Placed(site, key) for site in side for key in site.objects if key.kind in RUNTIME_KINDS]
-        for side in (before, after)
-    )
     for placed, (old, new) in servers:
         if placed.site.unrendered:
             workload = compare_releases(placed.key, old.value if old else None, new.value if new else None)
         else:
             kind = kinds.get((placed.key.group, placed.key.kind))
-            server = _read_server(placed, runtimes if new else old_runtimes, configs)
+            server = (side if new else old_side).read_server(placed, configs)
             if old and new:
-                workload, errors = compare_server(kind, _read_server(old, old_runtimes, ()), server)
+                workload, errors = compare_server(kind, old_side.read_server(old, ()), server)
             else:
                 workload, errors = describe_lone_server(kind, server, Verdict.NEW if new else Verdict.DELETED)
             result.errors += [problem.within(placed.site.title, 0) for problem in errors]
@@ -177,20 +218,14 @@ def _is_beside(other: _Placed, server: _Placed) -> bool:
     return other.site.identity == server.site.identity or is_foreign
 
 
-def _serves(other: _Placed | None, server: _Placed) -> bool:
-    if other is None or not _is_beside(other, server):
-        return False
-    return is_related(other.key, other.value, server.key, server.value, server.site.objects)
-
-
 def _relate(
-    change: ObjectChange, pair: _Pair, servers: Sequence[_Placed], after: Sequence[Site]
+    change: ObjectChange, pair: _Pair, servers: Sequence[_Placed], before: _Side, after: _Side
 ) -> ObjectChange:
     """Mark the change of an object that a server uses, and warn if a remaining server loses that object."""
     old, new = pair
-    users = [server for server in servers if _serves(new, server)]
-    losers = [server.key.name for server in servers if _serves(old, server) and server not in users]
-    if old and losers and not (new is None and _is_replaced(old, after)):
+    users = [server for server in servers if after.serves(new, server)]
+    losers = [server.key.name for server in servers if before.serves(old, server) and server not in users]
+    if old and losers and not (new is None and _is_replaced(old, after.sites)):
         return replace(change, note=f"needed by {first_few(losers)}", may_restart=True, concerns_model=True)
     if change.key.kind in RUNTIME_KINDS and old and not users and (new is None or _has_new_data(change)):
         # KServe also chooses a runtime by the model's format, and models are often created outside Git.
@@ -212,16 +247,6 @@ def _is_replaced(old: _Placed, after: Sequence[Site]) -> bool:
     )
 
 
-def _read_server(server: _Placed, runtimes: Sequence[_Placed], configs: Sequence[_Placed]) -> ServerVersion:
-    return ServerVersion(
-        server.key,
-        server.value,
-        neighbours=server.site.objects,
-        runtimes=[runtime.value for runtime in runtimes if _serves(runtime, server)],
-        edited_configs=[produced_object(config.value) for config in configs if _serves(config, server)],
-    )
-
-
 def _describe_place(workload: WorkloadComparison, placed: _Placed, old: _Placed | None) -> Iterator[str]:
     verdict = workload.impact.verdict
     if (cause := placed.site.unrendered) and workload.is_certain and verdict is not Verdict.NO_CHANGE:
@@ -230,5 +255,9 @@ def _describe_place(workload: WorkloadComparison, placed: _Placed, old: _Placed 
         yield "Its pods stop if the tool that applies it prunes; otherwise they keep running."
     if old and old.site.identity != placed.site.identity:
         yield f"It moves here from {old.site.title}. If that prunes it first, its pods restart."
-    if placed.site.is_assumed and verdict not in (Verdict.NO_CHANGE, Verdict.CONTROL_ONLY):
+    if verdict in (Verdict.NO_CHANGE, Verdict.CONTROL_ONLY):
+        return
+    if placed.site.is_assumed:
         yield "No sync object is known to deploy it, so it is compared as it is written."
+    if placed.site.unapplied:
+        yield f"No sync object applies {placed.site.unapplied}, so this happens only if you apply that file."
