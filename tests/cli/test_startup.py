@@ -96,7 +96,7 @@ def test_validate_does_not_import_the_reconciler(tmp_path: Path) -> None:
         "gitops_rollout.reconcile.report.pass_report",
         "gitops_rollout.service.pipeline.runner",
     }
-    assert "gitops_rollout.cli.commands.diff_and_validate" in modules
+    assert "gitops_rollout.cli.handlers.diff_and_validate" in modules
     assert modules & (HEAVY - {"pydantic", "yaml"} | planning | {"rich.progress"}) == set()
 
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from gitops_rollout.cli.commands import init
+from gitops_rollout.cli.handlers import init
 from tests.cli.shell import run
 from tests.setup.manifests import argo, deployment, document, flux, holds
 

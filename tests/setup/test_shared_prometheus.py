@@ -102,7 +102,7 @@ def test_a_terminal_is_asked(user, central, monkeypatch):
     user.has(fleet("prod-eu", "prod-ap"))
     terminal = SimpleNamespace(isatty=lambda: True)
     monkeypatch.setattr(
-        "gitops_rollout.cli.commands.init.sys", SimpleNamespace(stdin=terminal, stdout=terminal)
+        "gitops_rollout.cli.handlers.init.sys", SimpleNamespace(stdin=terminal, stdout=terminal)
     )
     monkeypatch.setattr("typer.prompt", lambda *_, **__: "cluster=gpu-7")
     user("init", "--prometheus", central)

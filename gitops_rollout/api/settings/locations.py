@@ -7,6 +7,9 @@ repeat a URL, because it may contain credentials.
 
 import re
 from ipaddress import ip_address
+from pathlib import Path
+
+DEFAULT_SETTINGS_FILE = Path("gitops-rollout.yaml")
 
 _CONTROL = re.compile(r"[\x00-\x20\x7f]")
 _SCHEME = re.compile(r"([a-z][a-z0-9+.-]*)://(.*)", re.ASCII | re.IGNORECASE)

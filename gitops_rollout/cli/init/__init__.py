@@ -1,4 +1,5 @@
 """The terminal side of the `init` command. `setup.init` does its work.
 
-`options` parses the options, and `printing` shows the summary and the next steps.
+`options` declares the options, `option_values` parses them, and `printing` shows the summary and the next
+steps.
 """

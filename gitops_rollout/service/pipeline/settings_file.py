@@ -12,12 +12,12 @@ from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, mapping
 from gitops_rollout.api.settings.installed import INSTALLED_VARIABLE, Installed, digest_layout
 from gitops_rollout.api.settings.lint import with_origins
+from gitops_rollout.api.settings.locations import DEFAULT_SETTINGS_FILE
 from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.secret_files import list_files
 from gitops_rollout.api.settings.settings import Pipeline, ReadingLimits, Settings
 from gitops_rollout.service.pipeline.local_files import with_local_files
 
-DEFAULT_SETTINGS_FILE = Path("gitops-rollout.yaml")
 _VERSION_KEYS = frozenset({"kthena", "dynamoVersion"})
 
 

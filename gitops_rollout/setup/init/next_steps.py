@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from gitops_rollout.api.json_values import Json, at, sequence, text
+from gitops_rollout.api.settings.locations import DEFAULT_SETTINGS_FILE
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.infra.git.checkout import Checkout
 from gitops_rollout.infra.git.user_checkout import list_uncommitted
-from gitops_rollout.service.pipeline.settings_file import DEFAULT_SETTINGS_FILE
 from gitops_rollout.setup.init.deployment import Deployment
 from gitops_rollout.setup.init.editor_support import SCHEMA_FOLDER
 from gitops_rollout.setup.policies import POLICY_FOLDER
