@@ -11,12 +11,12 @@ import typer
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.api.json_values import at, sequence
-from gitops_rollout.cli.decorators import PipelineOptions
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.handlers.adopt import run_adoption
 from gitops_rollout.cli.install.hand_over import PlannedHandOver, refuse
 from gitops_rollout.cli.install.logins import mark_logins_checked, save_logins, warn_of_unused_variables
 from gitops_rollout.cli.install.steps import CheckFailed, Installer, Step
+from gitops_rollout.cli.options import PipelineOptions
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import select_pipelines, timeout_seconds
