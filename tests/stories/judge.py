@@ -48,6 +48,15 @@ class Outcome:
     now: bool = False
 
 
+def _list_leaving(site, target):
+    """A rollback may reject a candidate that is leaving, and so hold a commit that shares a value."""
+    view, wanted = site.view, site.wanted.values
+    if view.leaving in (None, target, *site.previous):
+        return [view.leaving]
+    is_shared = list_changes(view.stable, view.leaving) & list_changes(view.stable, wanted)
+    return [view.leaving, wanted] if is_shared else [view.leaving]
+
+
 @dataclass
 class Judge(Model):
     setup: object = None
@@ -278,7 +287,7 @@ class Judge(Model):
         view = site.view
         for verdict in self.list_own_verdicts(site):
             verdict.is_lifted = is_named and verdict.covers(target)
-        site.stopped.add(view.leaving)
+        site.stopped.update(_list_leaving(site, target))
         site.stopped.discard(target)
         if target not in (view.stable, *site.previous):
             site.stopped.add(site.wanted.values)  # a person wants this revision instead of the source's

@@ -33,3 +33,7 @@ def test_a_rollback_behind_a_leaving_candidate_outlasts_an_earlier_commit(seed):
 @pytest.mark.parametrize("seed", [6021, 6293])
 def test_a_rollback_after_an_aborted_one_holds_the_commits_between_them(seed):
     assert draw_story(seed)[1] == {}
+
+
+def test_a_rollback_may_hold_the_values_of_a_superseded_candidate():
+    assert draw_story(8207)[1] == {}

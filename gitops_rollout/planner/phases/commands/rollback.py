@@ -182,7 +182,7 @@ def _is_backward(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> b
 
 def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> PlanBuilder:
     state = builder.state
-    # A revision without pods is rejected only if the command does nothing but withdraw it.
+    # A revision that has had no pods is rejected only if the command does nothing but withdraw it.
     newer = state.running_or_offered if target.id == state.stable else state.candidate
     is_decided = state.veto_of(newer) is not None and not state.has_rollout_to_stop
     if newer is not None and newer not in (target.id, *state.stables) and not is_decided:
