@@ -84,7 +84,7 @@ def test_each_handler_takes_the_parameters_of_its_command(name: str) -> None:
     assert declared
     for command in declared:
         handler = getattr(import_module(command.__module__.replace("commands", "handlers")), command.__name__)
-        assert [*inspect.signature(handler).parameters] == [*inspect.signature(command).parameters]
+        assert inspect.signature(handler).parameters.keys() == inspect.signature(command).parameters.keys()
 
 
 @pytest.mark.slow

@@ -15,7 +15,7 @@ _TESTS = "Tests"
 _UNSAFE = "Tests that could disturb clients"
 
 
-class _Format(StrEnum):
+class ProbeFormat(StrEnum):
     TEXT = "text"
     JSON = "json"
     MARKDOWN = "markdown"
@@ -34,7 +34,7 @@ def _unsafe(flag: str, description: str) -> object:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Options:
+class ProbeOptions:
     url: Annotated[str, Argument(metavar="URL", help="The server to test, or the path of its API")]
     against: Annotated[
         str | None, _value("--against", "URL|FILE", "The version that serves now, or its recording")
@@ -71,14 +71,14 @@ class _Options:
     risky_requests: Annotated[
         bool, _unsafe("--risky-requests", "Ask for token probabilities and JSON schemas on any engine")
     ] = False
-    form: Annotated[_Format, choice_option("-o", _Format, "Output format")] = _Format.TEXT
+    form: Annotated[ProbeFormat, choice_option("-o", ProbeFormat, "Output format")] = ProbeFormat.TEXT
     json_file: Annotated[Path | None, _file("--json-file", "Also write the result as JSON")] = None
     markdown_file: Annotated[Path | None, _file("--markdown-file", "Also write it as Markdown")] = None
 
 
-@with_options(_Options)
+@with_options(ProbeOptions)
 @handled
-def probe(args: _Options) -> None:
+def probe(args: ProbeOptions) -> None:
     """Test a running OpenAI-compatible server, or compare it with the version that serves now.
 
     These are the tests of a rollout's probe, but they need no Git, cluster or settings. By default they are

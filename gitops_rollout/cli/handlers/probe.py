@@ -15,8 +15,8 @@ from gitops_rollout.checks.probe.standalone.run import Interrupted, Plan, is_url
 from gitops_rollout.checks.probe.standalone.servers import Server
 from gitops_rollout.checks.probe.standalone.settings import parse_setting_lines, read_settings
 from gitops_rollout.cli.commands.probe import (
-    _Format,
-    _Options,
+    ProbeFormat,
+    ProbeOptions,
 )
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.help_page import fill
@@ -35,7 +35,7 @@ _ENDINGS = {
 _PIPE_WIDTH = 120
 
 
-def probe(args: _Options) -> None:
+def probe(args: ProbeOptions) -> None:
     plan = _build_plan(args)
     code = None
     try:
@@ -50,16 +50,16 @@ def probe(args: _Options) -> None:
         _write(args.json_file, as_json)
         _write(args.markdown_file, result.to_markdown())
     finally:
-        if args.form is _Format.TEXT:
+        if args.form is ProbeFormat.TEXT:
             _print_result(result)
         else:
-            typer.echo(as_json if args.form is _Format.JSON else result.to_markdown(), nl=False)
+            typer.echo(as_json if args.form is ProbeFormat.JSON else result.to_markdown(), nl=False)
     if args.record is not None and not result.recording:
         console.show_warning(f"{args.record} was not written, because the server did not pass")
     raise typer.Exit(code or _ENDINGS[result.verdict][0])
 
 
-def _build_plan(args: _Options) -> Plan:
+def _build_plan(args: ProbeOptions) -> Plan:
     def build_server(url: str, option: str, file: Path | None, variable: str | None) -> Server:
         key = _read_key(option, file, variable)
         return Server(url, key=key, ca_file=args.ca_file, server_name=args.server_name)
@@ -87,7 +87,7 @@ def _build_plan(args: _Options) -> Plan:
     )
 
 
-def _check_use(args: _Options, stable: Server | Path | None) -> None:
+def _check_use(args: ProbeOptions, stable: Server | Path | None) -> None:
     """Refuse options that would have no effect, or that would lose a file."""
     if (args.against_key_file or args.against_key_env) and not isinstance(stable, Server):
         raise BadSettings("the key of --against is only for a URL; remove it")

@@ -27,6 +27,7 @@ PASS = {
     "refused": True,
     "source": "a" * 40,
     "output": "",
+    "may_have_candidate": True,
 }
 
 
