@@ -17,6 +17,7 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.secret_files import SECRET_FOLDER, find_key, list_files
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.cli.commands import init as command
 from gitops_rollout.cli.init import option_values, options, printing
 from gitops_rollout.cli.options import (
     OutputFormat,
@@ -120,8 +121,11 @@ def init(
         )
         return
     revises = _is_revision(earlier, given)
+    # Only the command has the defaults of the options that a repeated call leaves out.
     if revises and (combined := earlier.combine(given)) != given:
-        init(**combined, config=config, form=form, commit=commit, dry_run=dry_run, fetch_charts=fetch_charts)
+        command.init(
+            **combined, config=config, form=form, commit=commit, dry_run=dry_run, fetch_charts=fetch_charts
+        )
         return
     has_folder = revises and deploy == earlier.options.get("deploy")
     target = parse_target(deploy, image, option_values.parse_sync(sync), applies=apply, revises=has_folder)
@@ -207,7 +211,7 @@ def init(
     if writes_files and not dry_run:
         _require_workload(proposal, form)
         if form is OutputFormat.TEXT and (answers := _ask_user(proposal, given)):
-            init(
+            command.init(
                 **(given | answers),
                 config=config,
                 form=form,
