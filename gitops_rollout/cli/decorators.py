@@ -25,7 +25,9 @@ def handled(declaration: Callable[..., None]) -> Callable[..., None]:
     @functools.wraps(declaration)
     def run(*arguments: object, **options: object) -> None:
         module = import_module(declaration.__module__.replace(".commands.", ".handlers."))
-        getattr(module, declaration.__name__)(*arguments, **options)
+        call = signature(declaration).bind(*arguments, **options)
+        call.apply_defaults()
+        getattr(module, declaration.__name__)(**call.arguments)
 
     return run
 
