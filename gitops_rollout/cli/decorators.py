@@ -20,7 +20,7 @@ from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 
 
 def handled(declaration: Callable[..., None]) -> Callable[..., None]:
-    """Give a declared command its body: the function of the same name and module in `handlers`."""
+    """Make `commands.MODULE.NAME` import and call `handlers.MODULE.NAME` when it runs."""
 
     @functools.wraps(declaration)
     def run(*arguments: object, **options: object) -> None:

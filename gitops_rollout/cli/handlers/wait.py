@@ -37,7 +37,8 @@ def wait(aim: SelectedWorkload, goal: WaitGoal, timeout: str) -> None:
         waiting = f"it {status.waiting}" if status.waiting else view.cause
         if _is_reached(goal, workload, status.reason):
             raise typer.Exit(ExitCode.FINE)
-        # Give up early if waiting cannot help. The goal is tested first: "Aborted" satisfies `rolled-back`.
+        # Stop if only a person can move the rollout on. An abort counts as success for `--for rolled-back`,
+        # which is why the goal is tested before this.
         if status.reason in _STUCK_REASONS or (goal is WaitGoal.CHECK and _needs_no_verdict(workload)):
             break
     console.show_message(f"not {goal}:", waiting or "the pipeline could not be read")

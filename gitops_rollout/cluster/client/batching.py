@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 from gitops_rollout.api.errors import NotReadable, NotServed
-from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, text
+from gitops_rollout.api.json_values import Json, Object, labels_of, mapping, name_of, text
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
 from gitops_rollout.infra.ports import Admission, Cluster
 from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
@@ -101,7 +101,7 @@ class BatchedCluster:
             return None
 
     def _request_list(self, scope: _Scope, labels: Mapping[str, str]) -> tuple[Object, ...]:
-        """Only versions are asked for once. A decision needs fresh objects."""
+        """Reuse an identical list only for comparing versions, because a decision needs fresh objects."""
         request = (scope, frozenset(labels.items()))
         if request in self._answers:
             return self._answers[request]
@@ -171,7 +171,7 @@ class BatchedCluster:
         index: dict[tuple[str, ...], list[Object]] = {}
         for item in map(with_derived_labels, items) if query == _OWNED_PODS else items:
             metadata = mapping(item.get("metadata"))
-            labels = mapping(metadata.get("labels"))
+            labels = labels_of(item)
             namespace = text(metadata.get("namespace"))
             index.setdefault((namespace, *(text(labels.get(name)) for name in names)), []).append(item)
             if not names:
@@ -180,5 +180,5 @@ class BatchedCluster:
 
 
 def _has_labels(item: Object, labels: Mapping[str, str]) -> bool:
-    own = mapping(at(item, "metadata", "labels"))
+    own = labels_of(item)
     return all(name in own and value in ("", own[name]) for name, value in labels.items())
