@@ -70,7 +70,20 @@ def derive_policy(subject: Subject, *, complete: bool = True) -> DerivedPolicy:
 
 
 def preview_policy(source: Source, key: WorkloadKey, default: str | None) -> MergedPolicy:
-    """Derive a policy without a cluster. Commands ask again and again, so the choice is remembered."""
+    """Derive a policy without a cluster.
+
+    Commands ask several times in a row, and again later. So the last policy is kept, and of the others only
+    the choice, which is much smaller.
+    """
+    latest: dict[tuple[WorkloadKey, str | None], MergedPolicy] = source.remember(preview_policy, dict)
+    if (merged := latest.get((key, default))) is None:
+        merged = _derive_preview(source, key, default)
+        latest.clear()
+        latest[key, default] = merged
+    return merged
+
+
+def _derive_preview(source: Source, key: WorkloadKey, default: str | None) -> MergedPolicy:
     if (key, default) in source.memo:
         return source.policy_with(key, source.memo[key, default], default)
     if key not in source.specs or key.kind not in source.kinds:

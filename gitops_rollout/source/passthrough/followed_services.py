@@ -16,7 +16,7 @@ from gitops_rollout.workloads.observation.ports import PodPorts, is_for_metrics,
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import renamed_exposure
 from gitops_rollout.workloads.routes.gateway_api.serving_part import find_serving
-from gitops_rollout.workloads.routes.neighbours import backend_selector
+from gitops_rollout.workloads.routes.neighbours import Neighbours, backend_selector
 
 
 def list_addresses(kind: Kind, key: WorkloadKey, spec: Object) -> dict[str, str]:
@@ -78,15 +78,14 @@ def forecast_followed(
         return frozenset()
     kind = source.kinds[key.kind].under(Strategy.PARALLEL)
     followed = set(route.services)
-    services = source.passthrough.neighbours(key.namespace).of_kind("Service")
-    written = dict(services) if source.publishes_passthrough else {}
+    written = source.passthrough.neighbours(key.namespace) if source.publishes_passthrough else Neighbours()
     owners = source.passthrough.pod_owners(key.namespace, source.specs)
     for spec in specs:
         followed.update(list_addresses(kind, key, spec))
         if (endpoint := kind.endpoint(spec, key.name, route.component)) is None:
             continue
         pods = find_serving(kind, key, spec, route.component, endpoint).pods
-        for name, service in written.items():
+        for name, service in written.list_selecting("Service", pods):
             selector = backend_selector(service)
             if (
                 serves_clients(service, pods, endpoint, route)

@@ -20,6 +20,7 @@ from gitops_rollout.source.passthrough.references import Ref, Reference, Relatio
 from gitops_rollout.workloads.dynamograph.rendering.own_name import with_own_name
 from gitops_rollout.workloads.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.workloads.observation.pod_labels import Exposure, PodLabels
+from gitops_rollout.workloads.observation.selector_index import SelectorIndex
 from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 from gitops_rollout.workloads.routes.gateway_api.ownership import BackendName, list_rules, select_rules
 from gitops_rollout.workloads.routes.neighbours import backend_selector
@@ -83,23 +84,15 @@ class SenderIndex:
             if kind != "Service":
                 yield from self.of_kind((kind,), namespace)
                 continue
-            found = {key for pod in pods for key in self._find_services(namespace, pod)}
-            yield from ((key, self.references.objects[key]) for key in sorted(found))
-
-    def _find_services(self, namespace: str, pod: PodLabels) -> Iterator[ObjectKey]:
-        varying = pod.patterns.keys() | pod.hashes
-        for key, labels in self._service_selectors.get(namespace, ()):
-            if all(name in varying or pod.fixed.get(name) == value for name, value in labels):
-                yield key
+            if selectors := self._service_selectors.get(namespace):
+                yield from ((key, self.references.objects[key]) for key in sorted(selectors.find(pods)))
 
     @cached_property
-    def _service_selectors(self) -> Mapping[str, Sequence[tuple[ObjectKey, Sequence[tuple[str, str]]]]]:
-        selectors: dict[str, list[tuple[ObjectKey, Sequence[tuple[str, str]]]]] = {}
+    def _service_selectors(self) -> Mapping[str, SelectorIndex[ObjectKey]]:
+        selectors: dict[str, dict[ObjectKey, Object]] = {}
         for key, service in self.of_kind(("Service",)):
-            written = backend_selector(service).items()
-            labels = [(name, value) for name, value in written if isinstance(value, str)]
-            selectors.setdefault(key.namespace, []).append((key, labels))
-        return selectors
+            selectors.setdefault(key.namespace, {})[key] = backend_selector(service)
+        return {namespace: SelectorIndex(written) for namespace, written in selectors.items()}
 
     def find_callers(self, service: Ref, *, is_removed: bool = False) -> Iterator[InboundPath]:
         """Yield the objects that mention a Service's address.

@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
-from gitops_rollout.workloads.observation.pod_labels import Exposure
+from gitops_rollout.workloads.observation.pod_labels import Exposure, PodLabels
+from gitops_rollout.workloads.observation.selector_index import SelectorIndex
 
 
 @dataclass(frozen=True)
@@ -15,6 +16,7 @@ class Neighbours:
     loaders: Mapping[str, Mapping[str, Callable[[], Object]]] = field(default_factory=dict)
     """By kind, then by name."""
     _parsed: dict[tuple[str, str], Object] = field(default_factory=dict)
+    _selectors: dict[str, SelectorIndex[str]] = field(default_factory=dict, compare=False)
 
     def get(self, kind: str, name: str) -> Object:
         """Return an object; empty if the source has none."""
@@ -25,6 +27,14 @@ class Neighbours:
     def of_kind(self, kind: str) -> Iterator[tuple[str, Object]]:
         """Yield the name and value of each object of a kind, sorted by name."""
         for name in sorted(self.loaders.get(kind, {})):
+            yield name, self.get(kind, name)
+
+    def list_selecting(self, kind: str, pods: Iterable[PodLabels]) -> Iterator[tuple[str, Object]]:
+        """Like `of_kind`, but without the Services or pools that certainly select none of these pods."""
+        if kind not in self._selectors:
+            selectors = {name: backend_selector(backend) for name, backend in self.of_kind(kind)}
+            self._selectors[kind] = SelectorIndex(selectors)
+        for name in sorted(self._selectors[kind].find(pods)):
             yield name, self.get(kind, name)
 
     @cached_property

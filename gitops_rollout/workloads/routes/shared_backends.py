@@ -16,7 +16,7 @@ def check_shared_backends(
 ) -> Iterator[Problem]:
     """Yield a problem for each pool or Service that spreads requests over these pods and others."""
     for kind in ("InferencePool", "Service"):
-        for name, backend in neighbours.of_kind(kind):
+        for name, backend in neighbours.list_selecting(kind, pods):
             selector = backend_selector(backend)
             # A headless Service balances nothing. It lists pods, usually for Prometheus.
             if not selector or at(backend, "spec", "clusterIP") == "None":
