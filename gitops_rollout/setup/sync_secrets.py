@@ -11,9 +11,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.forge.providers.credentials import secret_from_settings
-from gitops_rollout.forge.providers.read_logins import ReadLogin
-from gitops_rollout.infra.net.http import HttpRequest, Unanswered, open_session, send_request
+from gitops_rollout.forge.providers.credentials import ReadLogin, secret_from_settings
 
 ARGOCD_SECRET_TYPE = "argocd.argoproj.io/secret-type"  # noqa: S105  # the name of a label
 _TIMEOUT_SECONDS = 15
@@ -65,6 +63,9 @@ def assess_login(login: ReadLogin, url: str, ca_file: str | None, pipelines: Ite
 
 def is_offered(service: str, url: str, login: ReadLogin | None, ca_file: str | None) -> bool:
     """Send the first request of a fetch or a push, which changes nothing. Raises RemoteUnavailable."""
+    # Imported lazily: requests is large, and most runs of `doctor` test no login.
+    from gitops_rollout.infra.net.http import HttpRequest, Unanswered, open_session, send_request  # noqa: PLC0415
+
     basic = login and base64.b64encode(f"{login.username}:{login.secret.strip()}".encode()).decode()
     request = HttpRequest(
         "GET",

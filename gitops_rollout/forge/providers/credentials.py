@@ -4,7 +4,7 @@ A reference names a file, an environment variable, an SSH key or a GitHub App. P
 at each use, so they can be rotated without a restart.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -13,6 +13,15 @@ from gitops_rollout.api.settings.credentials import Credentials, GitHubApp
 from gitops_rollout.api.settings.credentials import Secret as SecretReference
 from gitops_rollout.infra.git.remote import HttpCredentials, Remote, SshCredentials
 from gitops_rollout.infra.net.secrets import SecretReader, Token
+
+
+@dataclass(frozen=True, slots=True)
+class ReadLogin:
+    """The login with which a sync tool reads a repository."""
+
+    secret: str = field(repr=False)
+    """A token, or a private SSH key."""
+    username: str = "git"
 
 
 @dataclass(frozen=True, slots=True)

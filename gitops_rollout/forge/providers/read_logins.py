@@ -2,7 +2,6 @@
 
 import base64
 from contextlib import closing
-from dataclasses import dataclass, field
 from urllib.parse import quote
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -13,14 +12,8 @@ from gitops_rollout.api.json_values import at, sequence, text
 from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers import github
 from gitops_rollout.forge.providers.api_client import ForgeApi
+from gitops_rollout.forge.providers.credentials import ReadLogin
 from gitops_rollout.forge.providers.factory import open_api
-
-
-@dataclass(frozen=True, slots=True)
-class ReadLogin:
-    secret: str = field(repr=False)
-    """A token, or a private SSH key."""
-    username: str = "git"
 
 
 def create_token(forge: ForgeSettings, account: str, name: str, timeout: float) -> ReadLogin:

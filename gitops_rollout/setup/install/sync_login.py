@@ -16,8 +16,8 @@ from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.api.settings.locations import repository_id
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.api.settings.source_forge import source_forge
+from gitops_rollout.forge.providers.credentials import ReadLogin
 from gitops_rollout.forge.providers.read_logins import (
-    ReadLogin,
     create_deploy_key,
     create_token,
     read_host_keys,

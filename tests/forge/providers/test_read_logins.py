@@ -7,8 +7,9 @@ from gitops_rollout.api.errors import ForgeRefused
 from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers.api_client import ForgeApi
+from gitops_rollout.forge.providers.credentials import ReadLogin
 from gitops_rollout.forge.providers.rate_limit import ForgeResponse
-from gitops_rollout.forge.providers.read_logins import ReadLogin, create_deploy_key, create_token
+from gitops_rollout.forge.providers.read_logins import create_deploy_key, create_token
 
 
 @pytest.fixture
