@@ -6,6 +6,6 @@ Start with `connection`, which handles credentials, deadlines, Retry-After and e
 a pass can start early, and `permissions` checks our RBAC permissions. `leases` and `shared_state` coordinate
 the replicas of the service.
 
-`editor` patches single objects. `sync_objects` reaches the objects of Flux and Argo CD. `unplaced_pods` lists
-the pods without a node, and `proxy_access` lets the probe reach pods through the API server.
+`editor` patches single objects. `sync_objects` reaches the objects of Flux and Argo CD. `node_pods` lists
+pods by their node, and `proxy_access` lets the probe reach pods through the API server.
 """

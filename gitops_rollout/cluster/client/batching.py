@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 from gitops_rollout.api.errors import NotReadable, NotServed
 from gitops_rollout.api.json_values import Json, Object, labels_of, mapping, name_of, text
-from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
+from gitops_rollout.cluster.client.node_pods import list_pods_on
 from gitops_rollout.infra.ports import Admission, Cluster
 from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
 
@@ -128,8 +128,8 @@ class BatchedCluster:
                 return index.get((namespace, owner), ())
         return None
 
-    def _list_unplaced(self) -> tuple[Object, ...]:
-        return list_unplaced_pods(self._cluster)
+    def list_pods_on(self, node: str) -> tuple[Object, ...]:
+        return list_pods_on(self._cluster, node)
 
     def said(self, pod: Object, port: int, path: str) -> Json:
         return self._cluster.said(pod, port, path)

@@ -97,8 +97,8 @@ class KubernetesCluster:
         trim = _choose_trim(kind, is_whole_cluster=not namespace and not labels)
         return self._list_pages(api_version, kind, namespace, {"label_selector": selector}, trim)
 
-    def _list_unplaced(self) -> tuple[Object, ...]:
-        return self._list_pages("v1", "Pod", "", {"field_selector": "spec.nodeName="}, trim_pod)
+    def list_pods_on(self, node: str) -> tuple[Object, ...]:
+        return self._list_pages("v1", "Pod", "", {"field_selector": f"spec.nodeName={node}"}, trim_pod)
 
     def _list_pages(
         self,

@@ -25,7 +25,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
-from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
+from gitops_rollout.cluster.client.node_pods import NO_NODE, list_pods_on
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.cluster.observe.autoscalers import add_autoscaling
@@ -164,7 +164,7 @@ class ClusterObserver:
     def _current_version(self, read: Read) -> str | None:
         if read.verb == "get":
             return version_of(self._get(read.api_version, read.kind, read.namespace, read.name))
-        if read.verb in ("list", "specs") and not read.labels:
+        if read.verb in ("list", "specs", "node") and not read.labels:
             return self._list_once(read)[1]
         if read.verb == "list":
             return version_of(self._list(read.api_version, read.kind, read.namespace, dict(read.labels)))
@@ -315,11 +315,19 @@ class ClusterObserver:
 
     def list_unplaced_pods(self) -> Sequence[Object]:
         """List the whole cluster's pods that have no node. A missing permission is no failure."""
+        return or_empty(self._request_pods_on(NO_NODE))
+
+    def list_pods_on(self, node: str) -> Listed:
+        """List a node's pods, once per pass. A missing permission is no failure."""
+        return self._list_once(Read("node", "v1", "Pod", "", node))[0]
+
+    def _request_pods_on(self, node: str) -> Listed:
+        if self._outage:
+            return Unreadable(self._outage)
         try:
-            return () if self._outage else [*map(with_derived_labels, list_unplaced_pods(self.cluster))]
+            return tuple(map(with_derived_labels, list_pods_on(self.cluster, node)))
         except ClusterUnavailable as error:
-            self._record_failure(error, "")
-            return ()
+            return self._record_failure(error, "")
 
     def router_objects(self, namespace: str) -> RouterObjects | Unreadable:
         """List the ModelRoutes and ModelServers that concern the workloads of a namespace."""
@@ -465,7 +473,11 @@ class ClusterObserver:
 
     def _list_once(self, read: Read) -> tuple[Listed, str]:
         if read not in self._namespace_lists:
-            listed = self._request_list(read.api_version, read.kind, read.namespace, {}, optional=True)
+            listed = (
+                self._request_pods_on(read.name)
+                if read.verb == "node"
+                else self._request_list(read.api_version, read.kind, read.namespace, {}, optional=True)
+            )
             version = version_of_specs(listed) if read.verb == "specs" else version_of(listed)
             self._namespace_lists[read] = listed, version
         if self._log is not None:

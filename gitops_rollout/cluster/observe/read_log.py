@@ -16,8 +16,8 @@ from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 class Read(NamedTuple):
     """One request: get an object by name, list objects by labels, or probe a pod's port and path."""
 
-    verb: Literal["get", "list", "specs", "probe"]
-    """`specs` lists Deployments for a reader that ignores their status."""
+    verb: Literal["get", "list", "specs", "node", "probe"]
+    """`specs` lists Deployments for a reader that ignores their status, and `node` the pods of a node."""
     api_version: str
     kind: str
     namespace: str

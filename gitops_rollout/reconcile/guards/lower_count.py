@@ -60,12 +60,11 @@ def _find_hold(
     controls = controls_of(inputs.kind, state, candidate)
     wait = inputs.observation.capacity_waits.get(candidate)
     forecast = forecast_room(
-        cluster.list_if_allowed,
+        cluster,
         planned.history.spec(inputs.key, planned.history[candidate].text, controls),
         pods,
         lowered,
         started=dict.fromkeys(lowered, 1),
-        get_if_allowed=cluster.get_if_allowed,
         pending_since=wait.since if wait is not None else "",
     )
     if not forecast.ahead:

@@ -182,12 +182,11 @@ def _find_return_hold(
         # A larger replica needs the room of several rounds, and a pending pod can take it after the last.
         stopped[name] = max(count, sizes.to_candidate(started[name], round_up=True))
     forecast = forecast_room(
-        cluster.list_if_allowed,
+        cluster,
         history.spec(inputs.key, stable.text, controls_of(kind, before, before.stable)),
         pods,
         stopped,
         started=started if started != stopped else None,
-        get_if_allowed=cluster.get_if_allowed,
         pending_since=wait.since if wait is not None else "",
     )
     if not forecast.ahead:
@@ -232,11 +231,10 @@ def _read_forecast(
     if shortest_startup_seconds(pods) is None and not is_loading:
         return RoomForecast(), pods  # none of them serves or is about to, and the successor may be the repair
     forecast = forecast_room(
-        cluster.list_if_allowed,
+        cluster,
         successor,
         pods,
         planned.room.replaced,
-        get_if_allowed=cluster.get_if_allowed,
         leaves_gap=planned.room.leaves_gap,
         started=planned.room.started,
         keeps_room=_leaves_room_for_later(inputs, planned, ratios),

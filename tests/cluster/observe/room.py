@@ -77,21 +77,27 @@ class PaperCluster:
         found = (value for value in self.objects if value["kind"] == kind)
         return tuple(value for value in found if namespace in ("", value["metadata"]["namespace"]))
 
+    def list_pods_on(self, node):
+        if "Pod" in self.forbidden:
+            return Unreadable("forbidden")
+        pods = (value for value in self.objects if value["kind"] == "Pod")
+        return tuple(pod for pod in pods if pod["spec"].get("nodeName", "") == node)
+
+    def get_if_allowed(self, version, kind, namespace, _name):
+        return next(iter(self.list_if_allowed(version, kind, namespace)), None)
+
     def forecast(self, replicas=1, *, leaves_gap=False, pending_since="", **successor):
         checked = kind_named("ModelServing").check(
             serving(pod_spec(**successor), self.scheduler, self.queue), ""
         )
         assert checked.spec, checked.problems
         return forecast_room(
-            self.list_if_allowed,
+            self,
             checked.spec,
             self.stable,
             {"*": replicas},
             leaves_gap=leaves_gap,
             pending_since=pending_since,
-            get_if_allowed=lambda version, kind, namespace, _: next(
-                iter(self.list_if_allowed(version, kind, namespace)), None
-            ),
         )
 
     def ahead(self, **successor):

@@ -67,6 +67,22 @@ def test_quota_counts_what_stable_frees(hard, is_misfit):
     assert ("ResourceQuota gpus" in cluster.forecast().misfit) is is_misfit
 
 
+@pytest.mark.parametrize("scheduler", ["default-scheduler", "volcano"])
+def test_uncontested_round_does_not_list_the_pods_of_the_whole_cluster(scheduler):
+    cluster = PaperCluster(scheduler=scheduler)
+    cluster.node("other")
+    cluster.pod("training", nodeName="other", queue="default")
+    cluster.pod("web", gpus=0, queue="default")
+    assert cluster.forecast() == GETS_ROOM
+    assert "Pod" not in cluster.listed
+
+
+def test_freed_gpu_is_no_room_on_a_node_that_has_lost_one():
+    cluster = PaperCluster(replicas=1)
+    cluster.pod("training", nodeName="gpu-0")
+    assert f"needs 1 {GPU}" in cluster.forecast().misfit
+
+
 def test_workload_without_gpus_needs_only_a_matching_node():
     cluster = PaperCluster(gpus=0)
     cluster.pod("training")

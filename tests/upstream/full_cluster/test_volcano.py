@@ -112,9 +112,7 @@ def test_forecast_agrees_with_the_scheduler(volcano, journey, contest):
     settings = ClusterSettings(context="test", kubeconfig=str(stage.team.folder / "kubeconfig"))
     with closing(ClusterObserver(lambda: open_cluster(settings, stage.team.folder, 60))) as observer:
         stable_pods = observer.pods(stage.namespace, {})
-        forecast = forecast_room(
-            observer.list_if_allowed, successor, stable_pods, {"*": 1}, leaves_gap=contest.leaves_gap
-        )
+        forecast = forecast_room(observer, successor, stable_pods, {"*": 1}, leaves_gap=contest.leaves_gap)
 
     changes = [("next", 1, contest.pod_spec), ("chat", 1, {})]
     for change in reversed(changes) if contest.leaves_gap else changes:

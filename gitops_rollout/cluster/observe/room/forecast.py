@@ -9,10 +9,12 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from typing import Protocol
 
 from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, sequence, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, Thresholds
+from gitops_rollout.cluster.client.node_pods import NO_NODE
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.quotas import limit_exceeded_by
@@ -56,6 +58,18 @@ _KAI_QUEUE = "kai.scheduler/queue"
 _HIGHEST_PRIORITY = 10**9
 """The highest value of a PriorityClass that users may create."""
 _WAIT = "Wait until they have started or remove them"
+_MAX_NODE_LISTS = 8
+"""For a round that frees more nodes, one list of the whole cluster is cheaper."""
+
+
+class RoomReader(Protocol):
+    """The reads of a forecast. `ClusterObserver` documents them."""
+
+    def list_if_allowed(self, api_version: str, kind: str, namespace: str) -> Listed: ...
+
+    def list_pods_on(self, node: str) -> Listed: ...
+
+    def get_if_allowed(self, api_version: str, kind: str, namespace: str, name: str) -> Live: ...
 
 
 class _NotListed(Exception):
@@ -63,12 +77,11 @@ class _NotListed(Exception):
 
 
 def forecast_room(  # noqa: PLR0913
-    list_if_allowed: Callable[[str, str, str], Listed],
+    cluster: RoomReader,
     successor: Spec,
     stable_pods: Sequence[Object],
     replaced: Thresholds,
     *,
-    get_if_allowed: Callable[[str, str, str, str], Live] = lambda *_: None,
     leaves_gap: bool = False,
     pending_since: str = "",
     started: Thresholds | None = None,
@@ -76,11 +89,10 @@ def forecast_room(  # noqa: PLR0913
 ) -> RoomForecast:
     """Judge replacing some replicas of stable, counted with the keys of `kind.counts`, by the successor's.
 
-    Without `get_if_allowed`, Cluster Autoscaler goes unnoticed. With `leaves_gap`, the successors are created
-    only after stable's pods have gone, so a rank in the scheduler's queue does not help them. `pending_since`
-    is the creation time of successors that are in that queue already. `started` counts the successors, if
-    they differ in size from the replaced replicas. With `keeps_room`, later rounds need the GPUs that these
-    successors leave unused, so no other pod may get them.
+    With `leaves_gap`, the successors are created only after stable's pods have gone, so a rank in the
+    scheduler's queue does not help them. `pending_since` is the creation time of successors that are in that
+    queue already. `started` counts the successors, if they differ in size from the replaced replicas. With
+    `keeps_room`, later rounds need the GPUs that these successors leave unused, so no other pod may get them.
     """
     kind = kind_named(successor.key.kind)
     if kind is None or not any(list_pod_sets(successor)):
@@ -88,8 +100,7 @@ def forecast_room(  # noqa: PLR0913
     running = [pod for pod in stable_pods if is_active(pod) and node_of(pod)]
     try:
         return _Round(
-            list_if_allowed,
-            get_if_allowed,
+            cluster,
             kind,
             successor,
             running,
@@ -108,8 +119,7 @@ def forecast_room(  # noqa: PLR0913
 class _Round:
     """The simulation of one round. Each list is read only when the verdict depends on it."""
 
-    list_if_allowed: Callable[[str, str, str], Listed]
-    get_if_allowed: Callable[[str, str, str, str], Live]
+    cluster: RoomReader
     kind: Kind
     successor: Spec
     stable_pods: Sequence[Object]
@@ -133,18 +143,23 @@ class _Round:
             return RoomForecast()
         if refusal := self._find_refusal():
             return replace(refusal, shortage=Shortage.QUEUE_FULL)
+        return self._judge_nodes()
+
+    def _judge_nodes(self) -> RoomForecast:
+        if self._fits_freed_nodes() and not self._may_have_rivals():
+            return RoomForecast()
         fits = self._own_room.place(self._demands) is not None
         forecast = self._judge_rivals() if fits else self._judge_lack_of_room()
         return replace(forecast, shortage=Shortage.NODES_FULL) if forecast.remedy else forecast
 
     def _optional(self, api_version: str, kind: str, namespace: str = "") -> tuple[Object, ...]:
-        return or_empty(self.list_if_allowed(api_version, kind, namespace))
+        return or_empty(self.cluster.list_if_allowed(api_version, kind, namespace))
 
     def _required(self, api_version: str, kind: str) -> tuple[Object, ...]:
-        listed = self.list_if_allowed(api_version, kind, "")
-        if isinstance(listed, Unreadable):
-            raise _NotListed(f"this account could not list the {kind.lower()}s of the whole cluster")
-        return listed
+        return _require(self.cluster.list_if_allowed(api_version, kind, ""), kind)
+
+    def _list_pods_on(self, node: str) -> list[Object]:
+        return [*filter(is_active, _require(self.cluster.list_pods_on(node), "Pod"))]
 
     @cached_property
     def _matcher(self) -> NodeMatcher:
@@ -219,7 +234,7 @@ class _Round:
 
     @cached_property
     def _autoscalers(self) -> NodeAutoscalers:
-        status = self.get_if_allowed(*STATUS_CONFIG_MAP)
+        status = self.cluster.get_if_allowed(*STATUS_CONFIG_MAP)
         pools = self._optional(KARPENTER, "NodePool")
         return NodeAutoscalers(self._matcher.nodes, pools, None if isinstance(status, Unreadable) else status)
 
@@ -266,6 +281,22 @@ class _Round:
             ledger = ledger.place([self._matcher.demand(pod, self._queue)]) or ledger
         return ledger.without([*self._stopped, *self._evictable], self._queues)
 
+    def _fits_freed_nodes(self) -> bool:
+        """Return whether the nodes of the stopped pods hold all successors. Their pods are few to list."""
+        freed = {node_of(pod) for pod in self._stopped}
+        if self.unsettled or len(freed) > _MAX_NODE_LISTS:
+            return False
+        nodes = [node for node in self._matcher.nodes if name_of(node) in freed]
+        placed = [pod for node in sorted(freed) for pod in self._list_pods_on(node)]
+        room = Ledger.of(nodes, placed, self._queues).without(self._stopped, self._queues)
+        return room.place(replace(demand, nodes=demand.nodes & freed) for demand in self._demands) is not None
+
+    def _may_have_rivals(self) -> bool:
+        """Return whether a pending pod, or a job that has none yet, wants the successors' kind of GPU."""
+        return any(
+            accelerators_by_resource(pod).keys() & self._resources for pod in self._list_pods_on(NO_NODE)
+        ) or bool(find_rivals((), self._resources, self._matcher, self._queues))
+
     def _explain_unknown_nodes(self) -> str:
         """Return why free GPUs cannot be counted, as on virtual nodes or with a DRA driver; else ""."""
         nodes = {name_of(node): node for node in self._matcher.nodes}
@@ -300,20 +331,18 @@ class _Round:
         """Find a quota or a queue that refuses the successors even after stable's pods have stopped."""
         namespace = self.successor.key.namespace
         for quota in self._optional("v1", "ResourceQuota", namespace):
-            # A quota counts a pod until it has gone.
-            leaving = [
-                pod
-                for pod in self._required("v1", "Pod")
-                if namespace_of(pod) == namespace and _is_terminating(pod)
-            ]
-            waiting = [pod for pod in self._pods if not node_of(pod) and self._is_own(pod)]
+            pods = _require(self.cluster.list_if_allowed("v1", "Pod", namespace), "Pod")
+            leaving = filter(_is_terminating, pods)  # a quota counts a pod until it has gone
+            waiting = [pod for pod in pods if is_active(pod) and not node_of(pod) and self._is_own(pod)]
             if limit := limit_exceeded_by(quota, [*self._stopped, *leaving, *waiting], self._started):
                 return RoomForecast(
                     misfit=f"it would exceed {limit} of the ResourceQuota {name_of(quota)}",
                     remedy="Raise that quota",
                 )
-        used = self._ledger.without(self._stopped, self._queues).used.get(self._queue, Counter())
         wanted = sum((demand.amounts for demand in self._demands), Counter[str]())
+        used = Counter[str]()
+        if self._queues.has_limit(self._queue, wanted):
+            used = self._ledger.without(self._stopped, self._queues).used.get(self._queue, used)
         if refusal := self._queues.describe_refusal(self._queue, used, wanted):
             return RoomForecast(misfit=refusal, remedy=volcano.MAKE_QUEUE_ADMIT)
         return None
@@ -448,6 +477,12 @@ class _Round:
         """Return how much more of a resource the successors need than stable frees."""
         wanted = sum(demand.amounts[resource] for demand in self._demands)
         return max(0, wanted - sum(requests_of(pod)[resource] for pod in self._stopped))
+
+
+def _require(listed: Listed, kind: str) -> tuple[Object, ...]:
+    if isinstance(listed, Unreadable):
+        raise _NotListed(f"this account could not list the {kind.lower()}s of the whole cluster")
+    return listed
 
 
 def _is_terminating(pod: Object) -> bool:

@@ -93,6 +93,9 @@ class Queues:
         limit = self.limit(queue, resource)
         return self._capability(queue, resource) if limit == self._total.get(resource) else limit
 
+    def has_limit(self, queue: str, resources: Iterable[str]) -> bool:
+        return queue in self._queues and any(self.own_limit(queue, name) < inf for name in resources)
+
     def describe_refusal(self, queue: str, used: Counter[str], wanted: Counter[str]) -> str:
         """Explain why a queue admits no more, however much room the nodes have. Return "" if it does."""
         if not queue or not self._queues:
