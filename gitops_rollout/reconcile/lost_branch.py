@@ -9,6 +9,7 @@ therefore pushes a *marker*: a ref to an empty commit, which only says that the 
 """
 
 import hashlib
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from gitops_rollout.api.documents.load import load_published
@@ -73,7 +74,7 @@ def refuse_if_marked(snapshot: Snapshot, markers: Sequence[str]) -> None:
             f"the output on branch {branch} is missing, but {markers[0]} proves that it existed. Nothing is "
             "published, and pods stay as they are. Restore the branch from a clone, or set `cluster` in the "
             "settings to rebuild it. To start over instead, and publish the source without a gate, run: "
-            f"git push URL --delete {' '.join(markers)}"
+            f"git push URL --delete {shlex.join(markers)}"
         )
 
 
@@ -98,8 +99,8 @@ def refuse_if_branch_lost(
         raise Refused(
             f"the output branch {branch} is missing, but {evidence[-1].removesuffix('^')} proves that it "
             "existed. Nothing is published, and pods stay as they are. Restore it from a backup, or run: "
-            f"git push URL '{evidence[-1]}:refs/heads/{branch}'. To start over instead, first delete the "
-            "refs that hold its records"
+            f"git push URL {shlex.quote(f'{evidence[-1]}:refs/heads/{branch}')}. To start over instead, "
+            "first delete the refs that hold its records"
         )
 
 

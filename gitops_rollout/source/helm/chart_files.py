@@ -182,7 +182,7 @@ def _find_siblings(chart: Chart, path: str) -> Iterator[tuple[str, str | RemoteC
             if sibling is None:
                 message = (
                     f"the dependency {name[:60]!r} is not vendored, and has no URL. Run `helm "
-                    f"dependency build {folder or '.'}` and commit its charts folder"
+                    f"dependency build {shlex.quote(folder or '.')}` and commit its charts folder"
                 )
                 raise NotRendered("HELM_REMOTE", message)
             present.add(name)
@@ -199,7 +199,9 @@ def _resolve_remote(dependency: Json, lock: Json, folder: str) -> RemoteChart:
     try:
         return RemoteChart.parse(url, name, text(at(next(locked, dependency), "version")))
     except NotRendered as error:
-        message = f"{error}, or run `helm dependency build {folder or '.'}` and commit the result"
+        message = (
+            f"{error}, or run `helm dependency build {shlex.quote(folder or '.')}` and commit the result"
+        )
         raise NotRendered("HELM_REMOTE", message) from None
 
 

@@ -12,6 +12,7 @@ Problem codes: HELM_MISSING, HELM_VALUES, and those of the other modules of this
 
 import hashlib
 import json
+import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial, reduce
@@ -300,7 +301,8 @@ class Releases:
             problem = error.problem
             if problem.code == "HELM_REMOTE" and located.release.remote is None:
                 vendoring = (
-                    f"run `helm dependency build {located.release.chart or '.'}` and commit its charts folder"
+                    f"run `helm dependency build {shlex.quote(located.release.chart or '.')}` "
+                    "and commit its charts folder"
                 )
                 problem = replace(problem, message=f"{problem.message}, or {vendoring}")
             return ParsedFile(problem=_locate(problem, located))

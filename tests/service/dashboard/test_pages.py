@@ -4,19 +4,23 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from http.client import HTTPConnection
-from threading import Event
+from threading import Event, Semaphore
 from typing import Any
 
 import pytest
 import requests
 from jsonschema import Draft202012Validator
 from referencing import Registry, Resource
+from starlette.responses import PlainTextResponse
 from starlette.routing import Route
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.service.dashboard.rows import Proof
+from gitops_rollout.service.dashboard.status_board import StatusBoard
+from gitops_rollout.service.http.probes import HealthProbes
 from gitops_rollout.service.http.server import serve_http
+from gitops_rollout.service.liveness import Liveness
 from tests.cli.shell import create_team
 from tests.reconcile.support.specs import policy, serving
 from tests.service.dashboard_server import DashboardServer, serve_dashboard
@@ -154,6 +158,26 @@ def test_a_taken_address_is_one_clear_error(page: DashboardServer) -> None:
     port = int(page.url.rpartition(":")[2])
     with pytest.raises(BadSettings, match="in use"), serve_http(("127.0.0.1", port), []):
         pass
+
+
+def test_probes_answer_while_pages_occupy_every_thread():
+    threads = 40  # of Starlette's pool
+    has_begun, may_end = Semaphore(0), Event()
+
+    def hang(_request):
+        has_begun.release()
+        may_end.wait(60)
+        return PlainTextResponse("")
+
+    routes = [*HealthProbes([], StatusBoard(), Liveness()).routes(), Route("/", hang)]
+    with serve_http(("127.0.0.1", 0), routes) as url, ThreadPoolExecutor(threads) as pool:
+        try:
+            for _ in range(threads):
+                pool.submit(requests.get, url, timeout=60)
+                assert has_begun.acquire(timeout=60)
+            assert requests.get(f"{url.rstrip('/')}/livez", timeout=30).status_code == 200
+        finally:
+            may_end.set()
 
 
 @pytest.mark.slow
