@@ -18,7 +18,7 @@ from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, Approval, Approvals
+from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, Approval
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.partition_math import ReplicaBounds, Stage, build_stages
 from gitops_rollout.planner.state.phase import RolloutPhase
@@ -184,15 +184,6 @@ def step_partitions(kind: Kind, state: State, bounds: ReplicaBounds) -> dict[str
 def current_step(kind: Kind, state: State) -> Step | None:
     """Return the published step, as `rollout_steps` defines it, or None."""
     return next((step for step in rollout_steps(kind, state) if step.name == state.published.step), None)
-
-
-def merged_steps(state: State, last_approval: Approval | None) -> frozenset[str]:
-    """Return the names of the steps that are approved in this attempt and may still be in progress.
-
-    These are the published step and the step of `last_approval`. They differ if the user merged step 2, but
-    the policy's `capacity` allowed only some of its replicas, so that step 1 still counts as published.
-    """
-    return Approvals(state, last_approval).steps
 
 
 def everything_approved(kind: Kind, state: State) -> bool:

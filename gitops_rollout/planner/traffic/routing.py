@@ -168,12 +168,6 @@ class ReplicaSplit:
         return max(half, keeps_one_running if keeps_one_running < self.total else self.stable + 1)
 
 
-def serving_split(kind: Kind, state: State) -> ReplicaSplit:
-    """Return the published split of the replicas that the route targets."""
-    counts = kind.counts(state.accepted.controls)
-    return _split(state, counts, serving_component(state, counts))
-
-
 def component_splits(kind: Kind, history: History, state: State) -> dict[str, ReplicaSplit]:
     """Return the published split of every component that limits the candidate's traffic."""
     counts = kind.counts(state.accepted.controls)

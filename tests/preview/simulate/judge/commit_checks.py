@@ -21,13 +21,12 @@ from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import GateMode, Proof, ReplicasFrom, Step
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
-from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX
+from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, Approvals
 from gitops_rollout.planner.state.external_checks import needs_header
 from gitops_rollout.planner.state.gate import (
     COMPLETE,
     current_step,
     everything_approved,
-    merged_steps,
     rollout_steps,
 )
 from gitops_rollout.planner.state.model import State
@@ -345,7 +344,7 @@ def _is_approved_round(change: CommitChange, old: State, new: State) -> bool:
 
 def _is_step_merged(change: CommitChange, old: State, new: State) -> bool:
     file = change.before.folder.file
-    return file is not None and new.published.step in merged_steps(old, file.approved)
+    return file is not None and new.published.step in Approvals(old, file.approved).steps
 
 
 def uses_cluster_proof(state: State) -> bool:
@@ -482,7 +481,7 @@ def furthest_allowed_step(change: CommitChange) -> Step | None:
     old, new = change.states
     if not uses_cluster_proof(new) or new.phase not in (RolloutPhase.IDLE, RolloutPhase.ROLLING_OUT):
         return None
-    approved = merged_steps(old, file.approved) if old.candidate == new.candidate else frozenset()
+    approved = Approvals(old, file.approved).steps if old.candidate == new.candidate else frozenset()
     steps = rollout_steps(change.kind, new)
     reached = max((number for number, step in enumerate(steps, 1) if step.name in approved), default=0)
     allowed = [*steps[:reached], *takewhile(lambda step: _needs_no_merge(change, new, step), steps[reached:])]

@@ -214,7 +214,10 @@ def _partition_multiplier(snapshot: JudgedSnapshot, state: State) -> int:
     kind, controls = snapshot.kind, state.accepted.controls
     if kind.parallel is not None or not kind.by_component(controls):
         return 1
-    return max(1, snapshot.desired_routed_replicas // (routing.serving_split(kind, state).total or 1))
+    counts = kind.counts(controls)
+    return max(
+        1, snapshot.desired_routed_replicas // (counts.get(routing.serving_component(state, counts)) or 1)
+    )
 
 
 def stable_keeps_protected_replicas(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
