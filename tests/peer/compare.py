@@ -9,8 +9,8 @@ docs/reference/performance.md has the results. The file name keeps this out of t
   a resource, and a model loads in 20 s.
 - Traffic: 2 requests a second through an HTTPRoute, without retries. Prometheus scrapes every 15 s.
 - Steps: 10, 50 and 100 % of the traffic, on 25, 75 and 100 % of the replicas. No duration is scaled down.
-- gitops-rollout: policy.yaml is that of `init --automatic`, with direct apply and default intervals. Without
-  a spare GPU it adds `init`'s `capacity`, and keeps the steps.
+- gitops-rollout: policy.yaml only removes the merges and names the gateway, so the steps, checks and capacity
+  are the defaults. It applies directly, at the default intervals.
 - Argo Rollouts, with its Gateway API plugin v0.15.0: argo-rollout.yaml has `workloadRef`,
   `dynamicStableScale` and `progressDeadlineAbort`. The background analysis in argo-analysis.yaml has our
   limits: 1 % errors, and 1.5 times stable's mean time to the first token and per token. It runs every minute,
@@ -18,8 +18,8 @@ docs/reference/performance.md has the results. The file name keeps this out of t
   argo-rollout-full.yaml has `maxSurge: 0` and no traffic routing, which would ignore that limit.
 
 Minutes count from the commit, or from the edit of the Deployment. Bad answers count until a minute after the
-verdict. `CASES="errors slow"`, `RUNS`, `SOAK`, `PAUSES` and `RATE` change the cases, the repetitions, our
-soak, Argo Rollouts' pauses and the requests a second.
+verdict. `CASES="errors slow"`, `RUNS`, `PAUSES` and `RATE` change the cases, the repetitions,
+Argo Rollouts' pauses and the requests a second. With empty `PAUSES`, only gitops-rollout runs.
 """
 
 import json
@@ -28,7 +28,7 @@ import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException
 
@@ -63,7 +63,6 @@ ACCEPTABLE = ("good", "full", "flaky", *RATES)
 """The cases that are within every limit."""
 CASES = os.environ.get("CASES", "").split() or list(FLAGS)
 RUNS = int(os.environ.get("RUNS") or 1)
-SOAK = os.environ.get("SOAK") or "Auto"
 REQUESTS_PER_SECOND = float(os.environ.get("RATE") or 2)
 MARGIN_SECONDS = 60
 """How long requests are sent before the release, and after the verdict."""
@@ -88,9 +87,12 @@ class Outcome:
 
 @pytest.mark.timeout(3 * 3600)
 def test_compare_with_argo_rollouts(tmp_path):
-    argo = [path_from(f"ARGO_ROLLOUTS_{part}") for part in ("CONTROLLER", "PLUGIN", "CRDS")]
+    argo = [path_from(f"ARGO_ROLLOUTS_{part}") for part in ("CONTROLLER", "PLUGIN", "CRDS") if PAUSES]
     print(f"\nLogs: {tmp_path}")
-    with start_cluster(tmp_path) as cluster, ArgoRollouts.installed(cluster, *argo):
+    with (
+        start_cluster(tmp_path) as cluster,
+        ArgoRollouts.installed(cluster, *argo) if argo else nullcontext(),
+    ):
         GitopsRollout.install(cluster)
         futures = {}
         rollouts = [(case, *tool) for case in CASES * RUNS for tool in list_tools(case)]
@@ -112,7 +114,7 @@ def list_tools(case):
     """Return the tools and their soaks. To Argo Rollouts, some cases equal `errors` or `good`."""
     pauses = PAUSES[-1:] if case in ("crash", "slow", "garbage") else PAUSES
     peers = [] if case in ("prompts", *RATES) else [(ArgoRollouts, pause) for pause in pauses]
-    return [*peers, (GitopsRollout, SOAK)]
+    return [*peers, (GitopsRollout, "Auto")]
 
 
 def measure(tool, case):

@@ -29,7 +29,7 @@ class Tool:
 
     def read(self, name, **values):
         text = re.sub(
-            r": (10m|Auto)\b", f": {self.soak}", Path(__file__).with_name(name).read_text(encoding="utf-8")
+            r": 10m\b", f": {self.soak}", Path(__file__).with_name(name).read_text(encoding="utf-8")
         )
         return Template(text).substitute(namespace=self.namespace, prometheus=PROMETHEUS, **values)
 
@@ -97,8 +97,7 @@ class GitopsRollout(Tool):
 
     @property
     def configuration(self):
-        capacity = "" if self.has_spare_gpus else "  capacity: {maxSurge: 0, maxUnavailable: 1}\n"
-        return self.read("policy.yaml") + capacity
+        return self.read("policy.yaml")
 
     @contextmanager
     def managing(self, folder):
