@@ -29,7 +29,7 @@ SECONDS := 60
 LONG ?= 1
 # Limits `test-ci`, `test-slow`, `test-vllm` or `test-node` to some folders or files.
 TESTS :=
-# Limits `test-slow` to one part, such as 2/8.
+# Limits `test-slow` or `test-upstream` to one part, such as 2/8.
 SHARD :=
 # The file that gets each test's duration.
 DURATIONS = .durations/$@.tsv
@@ -55,7 +55,7 @@ help:
 	@echo "make test-ci      run the long tests that tests/ci.tsv lists; option: RECORD=1 updates their CPU seconds"
 	@echo "make test-changed run the long tests of the packages that have changed SINCE=COMMIT"
 	@echo "make test-slow    run all long tests; takes hours; options: TESTS=FOLDER, SHARD=2/8, LONG=0"
-	@echo "make test-release run the whole long suite: test-slow, test-image, test-oldest and the canary"
+	@echo "make test-release run the whole long suite: test-slow, test-image, test-oldest, the canary and test-upstream"
 	@echo "make test-image   build the image from the Dockerfile and run a pass in it; needs root"
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
@@ -138,6 +138,7 @@ test-release: programs prometheus browser base
 	$(MAKE) test-slow
 	$(MAKE) canary
 	GITOPS_ROLLOUT_LONG=0 $(MAKE) test-oldest
+	$(MAKE) test-upstream
 
 test-wheel:
 	.ci/newest-python
@@ -145,10 +146,12 @@ test-wheel:
 test-oldest: $(INSTALLED)
 	.ci/oldest-dependencies
 
+RUN_ISOLATED = tests/e2e/isolated $(BIN)/pytest $(if $(SHARD),--shard=$(SHARD))
+
 test-upstream: programs prometheus dynamo
-	tests/e2e/isolated $(BIN)/pytest tests/upstream
-	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/abort/outage tests/manual/test_production*.py \
-		-k "real-flux or real-argocd"
+	$(RUN_ISOLATED) tests/upstream
+	$(RUN_ISOLATED) tests/cluster/sync_tools tests/abort/outage tests/manual/test_production*.py -k "real-flux or real-argocd"
+	@$(BIN)/python -m tests.upstream.missing
 
 test-differential: programs
 	tests/e2e/isolated $(BIN)/pytest -m "slow or real" $(if $(filter 1,$(RECORD)),--update-golden) tests/source/differential

@@ -13,6 +13,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from tests.project.checkout import ROOT
+from tests.upstream.missing import VARIABLES, describe_missing
 
 PINS = dict(line.split("==") for line in (ROOT / ".ci/constraints.txt").read_text().split())
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
@@ -87,6 +88,16 @@ def test_ci_runs_the_readme_s_tests_the_wheel_and_the_list_with_or_without_outsi
     assert result.returncode == 0
     tests = {word for word in result.stdout.split() if word.startswith(("test", "canary"))}
     assert tests == {"test", "test-wheel", "test-ci"}
+
+
+def test_a_release_is_tested_with_real_controllers_and_names_the_missing_ones():
+    commands = run(ROOT, "make", "--dry-run", "test-release").stdout
+    assert re.search(r"pytest +tests/upstream\n.*real-flux.*\n.*tests.upstream.missing", commands)
+    environment = {name: "set" for names in VARIABLES.values() for name in names.split()}
+    assert [*describe_missing(environment)] == []
+    assert [*describe_missing(environment | {"GROVE_SOURCE": ""})] == [
+        "Not tested with Grove: set GROVE_SOURCE."
+    ]
 
 
 def test_the_trial_takes_its_context_only_from_the_command_line():

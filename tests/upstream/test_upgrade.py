@@ -109,6 +109,44 @@ def test_a_rollout_of_the_last_release_finishes_without_a_restart_or_a_second_ap
     assert (list_pods(stage, "v2"), len(candidate)) == (candidate, 4)
 
 
+SHORT_POLICY = """\
+apiVersion: gitops-rollout.io/v1alpha1
+kind: RevisionRollout
+metadata: {name: chat, namespace: serving}
+spec: {workload: ms/chat, proof: Cluster, steps: [25%, 100%]}
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.derived
+def test_a_short_policy_keeps_its_open_gate_and_gets_the_new_defaults_with_its_next_revision(stage, tmp_path):
+    specs = {"chat": model_serving("engine:v1", app="chat"), "service": service({"app": "chat"})}
+    commit_objects(stage, **specs, rollout=SHORT_POLICY)
+    with start_passes(unpack_release(RELEASE, tmp_path)) as old:
+        run_old_until(stage, old, lambda: len(list_pods(stage, "v1")) == 4)
+        stage.change("engine:v1", "engine:v2")
+        run_old_until(stage, old, lambda: stage.merged and stage.gates() and list_pods(stage, "v2"))
+    gates, stable, candidate = stage.gates(), list_pods(stage, "v1"), list_pods(stage, "v2")
+    assert (len(gates), len(stable), len(candidate)) == (1, 3, 1)
+
+    with calling(stage, "chat", "chat") as clients:
+        for _ in range(3):
+            stage.turn()
+        assert (stage.gates(), list_pods(stage, "v1"), list_pods(stage, "v2")) == (gates, stable, candidate)
+        policy = stage.until("Stable", merges=1).state.accepted.parsed_policy
+        assert clients.sample() == only("v2")
+    finished = list_pods(stage, "v2")
+    assert (len(finished), candidate <= finished) == (4, True)
+    assert (policy.gateway, [check for step in policy.steps for check in step.checks]) == (None, [])
+
+    stage.change("engine:v2", "engine:v3")
+    stage.turn()
+    policy = stage.stands().state.accepted.parsed_policy
+    assert (policy.gateway.services, len(policy.steps)) == (("chat",), 2)
+    assert any(check.probe for check in policy.steps[0].checks)
+    assert (len(stage.gates()), list_pods(stage, "v2")) == (1, finished)
+
+
 @contextmanager
 def numbered_requests(kthena):
     """Send requests with distinct prompts through the router, and collect the answer to each prompt."""

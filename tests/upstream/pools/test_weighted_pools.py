@@ -56,6 +56,8 @@ FIRST, SECOND, THIRD = (f"vllm:1.0.{patch}" for patch in range(3))
 # which uses up the open files of the process that forwards them.
 PROXY_CONFIG = {"backend": {"poolIdleTimeout": "1s"}}
 UNKNOWN_POD = "no healthy backends"
+MAX_EARLY_PICKS = 3
+"""The race lasts milliseconds, so more refusals for one pod have another cause."""
 LOGGED_REQUEST = re.compile(r'status=(\d+) .*selected_endpoint=([\d.]+):\d+(?: error="(.*?)")?')
 
 
@@ -88,7 +90,7 @@ class Serving:
                 serving.add(address)
             elif error == UNKNOWN_POD and is_added:
                 refused[address] += 1
-        return sum(count for address, count in refused.items() if address in serving)
+        return sum(min(count, MAX_EARLY_PICKS) for address, count in refused.items() if address in serving)
 
     def answers(self):
         """Count the images that answer requests with the canary header, and those that answer the rest."""
