@@ -11,6 +11,7 @@ import hashlib
 import json
 import posixpath
 import re
+import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import astuple, dataclass, field
