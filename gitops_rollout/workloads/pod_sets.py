@@ -45,6 +45,13 @@ class PodSet:
         return max(self.declared_startup, self.default_startup)
 
     @property
+    def has_init_step(self) -> bool:
+        """Whether an init container runs to its end before the server starts, as one that downloads does."""
+        return any(
+            at(each, "restartPolicy") != "Always" for each in sequence(self.spec.get("initContainers"))
+        )
+
+    @property
     def spec(self) -> Object:
         return mapping(self.template.get("spec"))
 

@@ -1,4 +1,4 @@
-"""Extend the timeouts that the policy leaves out, to the time that the pods' startup probes allow."""
+"""Extend the timeouts that the policy leaves out, to the time that the pods may need to start."""
 
 from typing import Literal
 
@@ -6,10 +6,10 @@ from gitops_rollout.api.policy.policy import Proof, Timeouts
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.time_limits import is_left_out
-from gitops_rollout.workloads.pod_sets import list_pod_sets
+from gitops_rollout.workloads.pod_sets import PodSet, list_pod_sets
 
 _PULL_SECONDS = 600
-"""For the sync, the image and init containers, which all come before a startup probe begins."""
+"""For the sync and the image, which come before a startup probe begins."""
 
 
 def record_deadlines(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -30,9 +30,15 @@ def record_deadlines(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         "rollback": max((pod_set.declared_startup for pod_set in pod_sets), default=0)
     }
     if builder.policy.proof is Proof.CLUSTER:
-        needed["progress"] = _PULL_SECONDS + max((pod_set.startup for pod_set in pod_sets), default=0)
+        needed["progress"] = max(map(_seconds_to_start, pod_sets), default=0)
     deadlines: dict[str, int] = {}
     for name, seconds in needed.items():
         if is_left_out(policy or builder.policy, name) and seconds > getattr(Timeouts(), name):
             deadlines[name] = seconds
     return builder.with_state(deadlines=deadlines)
+
+
+def _seconds_to_start(pod_set: PodSet) -> int:
+    """No probe covers an init container, so a download there gets as long as a load without a probe."""
+    usual = Timeouts().progress
+    return max(usual, _PULL_SECONDS + pod_set.startup) + usual * pod_set.has_init_step

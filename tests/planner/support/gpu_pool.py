@@ -32,9 +32,11 @@ STEPS = (step(1, weight=5, name="canary"), step("50%", weight=50, name="half"), 
 NO_ROOM = "0/3 nodes are available: 3 Insufficient nvidia.com/gpu."
 
 
-def gpu_graph(image, replicas=4, gpus=1, nodes="a", **container):
+def gpu_graph(image, replicas=4, gpus=1, nodes="a", init=(), **container):
     main = {"name": "main", "image": image, "resources": {"limits": {"nvidia.com/gpu": gpus}}, **container}
     template = {"spec": {"containers": [main], "nodeSelector": {"pool": nodes}}}
+    if init:
+        template["spec"]["initContainers"] = [*init]
     return graph(image, {"Frontend": 1, "Decode": replicas}, changed={"Decode": {"podTemplate": template}})
 
 

@@ -191,6 +191,9 @@ def test_a_rollout_that_awaits_a_merge_does_not_block_the_queue():
     pool.run(12, lambda: second.is_updated, merges=False)
 
 
+DOWNLOAD = {"name": "download", "image": "downloader:1"}
+
+
 def startup_probe(minutes):
     return {"startupProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 60, "failureThreshold": minutes}}
 
@@ -201,6 +204,9 @@ def startup_probe(minutes):
         ({}, Timeouts(), 110, True),  # the operator's own probe allows two hours
         ({}, Timeouts(), 150, False),
         (startup_probe(180), Timeouts(), 170, True),
+        ({"init": [DOWNLOAD]}, Timeouts(), 170, True),
+        ({"init": [DOWNLOAD]}, Timeouts(), 210, False),
+        ({"init": [DOWNLOAD | {"restartPolicy": "Always"}]}, Timeouts(), 150, False),
         (startup_probe(180), Timeouts(progress=5400), 110, False),
         (startup_probe(180), Timeouts(progress=3600), 70, False),
     ],
