@@ -8,10 +8,11 @@ from gitops_rollout.api.documents.load import load_published
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.planner.state.model import Accepted
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.derivation.derive import derive_policy
 from gitops_rollout.source.derivation.subject import Subject
 from tests.defaults.manifests import GRAPH, autoscaler, others, workload
-from tests.reconcile.support.deployments import dump
+from tests.reconcile.support.deployments import deployment, dump
 
 SERVING = "ModelServing"
 
@@ -59,6 +60,21 @@ def test_route_to_a_service_gets_no_pool():
 def test_checks(has_metrics, written, names):
     policy = derive(SERVING, others(SERVING, "ModelRoute", **written), has_metrics=has_metrics).policy
     assert {check.name for step in policy.steps for check in step.checks} == names
+
+
+@pytest.mark.parametrize(("was", "now"), [("true", "false"), ("false", "true"), ("true", "true")])
+def test_length_of_answers_is_not_compared_if_a_flag_switches_reasoning(was, now):
+    def thinking(value):
+        options = f'--default-chat-template-kwargs={{"enable_thinking": {value}}}'
+        return deployment("vllm/vllm-openai:a", args=["--model", "chat", "--reasoning-parser=qwen3", options])
+
+    manifests = dict.fromkeys((BEFORE, AFTER), dump(thinking(now)).encode())
+    files = {"others.yaml": others("Deployment", "Service").encode()}
+    names = dict.fromkeys(manifests, "workload.yaml")
+    source = SimulatedSource(manifests, names, files, Kthena.V1_1, observes=True, has_metrics=True)
+    subject = Subject(source.state(AFTER).parsed, source.key, cluster=ClusterFacts((thinking(was),)))
+    checks = {check.name for check in derive_policy(subject).merged.policy.steps[0].checks}
+    assert checks == {"probe", "errors", "ttft", "itl"} | ({"answers"} if was == now else set())
 
 
 def test_checks_of_a_step_add_to_the_derived_ones():

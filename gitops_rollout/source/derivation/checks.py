@@ -26,6 +26,8 @@ class Checks:
     engine: Engine
     names_engine: bool = False
     """Whether the policy must name the engine, because the spec does not reveal it."""
+    compares_length: bool = True
+    """False if the revision is meant to change the length of answers."""
 
     @property
     def has_only_means(self) -> bool:
@@ -37,11 +39,12 @@ class Checks:
         latency: Object = {"maxRatio": LATENCY_RATIO, "warmup": "2m", **common}
         if self.has_only_means:
             return [{"preset": "itl", **latency}]
+        answers: Object = {"preset": "answers", **latency, "maxRatio": ANSWERS_RATIO}
         return [
             {"preset": "errors", "max": "1%", **common},
             {"preset": "ttft", **latency},
             {"preset": "itl", **latency},
-            {"preset": "answers", **latency, "maxRatio": ANSWERS_RATIO},
+            *([answers] if self.compares_length else []),
         ]
 
 

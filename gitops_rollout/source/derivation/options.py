@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.policy.probe import AnswerChange
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.source.derivation import steps
@@ -15,6 +16,7 @@ from gitops_rollout.source.derivation.routes import Route
 from gitops_rollout.source.derivation.steps import ProposedStep
 from gitops_rollout.source.derivation.subject import Subject
 from gitops_rollout.source.lint.steps import why_one_step
+from gitops_rollout.workloads.changes.client_changes import predict_client_changes
 from gitops_rollout.workloads.registry import deletion_labels
 
 type _Way = tuple[Strategy | None, Route | None]
@@ -42,7 +44,17 @@ def _choose_checks(subject: Subject) -> tuple[Checks | None, str]:
     servers = subject.source.passthrough.router_objects.servers
     names = build_finder(subject).model_servers(subject.spec)
     declared = (text(at(servers[name], "spec", "inferenceEngine")) for name in names)
-    return explain_checks(subject.kind, subject.spec, declared, subject.wishes.exported)
+    checks, note = explain_checks(subject.kind, subject.spec, declared, subject.wishes.exported)
+    return checks and replace(checks, compares_length=not _switches_reasoning(subject)), note
+
+
+def _switches_reasoning(subject: Subject) -> bool:
+    """Return whether a flag turns reasoning on or off. A person must then approve the revision."""
+    stable = subject.cluster.workloads.get(subject.key, {})
+    return any(
+        change.answer_changes in ((AnswerChange.NEW_REASONING,), (AnswerChange.NO_REASONING,))
+        for change in predict_client_changes(stable, subject.spec.text)
+    )
 
 
 def _list_ways(subject: Subject) -> Iterator[_Way]:
