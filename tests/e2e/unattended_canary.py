@@ -22,7 +22,7 @@ from tests.project.checkout import ROOT
 
 SPECS = ROOT / "examples/08-unattended-canary/specs"
 FIRST, GOOD, SLOW = MODELS = "chat-v1", "chat-v2", "chat-v3"
-SECONDS = {"soak": 20, "warmup": 5, "drain": 30, "settle": 3}
+SECONDS = {"soak": 20, "warmup": 5}
 """The durations that replace the example's."""
 GATEWAY_LAG = 5
 """Seconds after a route change in which requests may follow the old weights. Traefik reloads every 2 s."""
@@ -57,7 +57,7 @@ def test_revision_that_answers_nothing_gets_no_traffic_or_loses_it_within_minute
     folder = tmp_path_factory.mktemp("silent")
     for model in MODELS:
         dynamo.write_model(folder / "models" / model)
-    policy = (SPECS / "rollout.yaml").read_text(encoding="utf-8").replace("drain: 10m", "drain: 10s")
+    policy = (SPECS / "rollout.yaml").read_text(encoding="utf-8") + "  timeouts: {drain: 10s}\n"
     with start_stack(folder) as stack:
         stack.forge.push_specs({"chat.yaml": graph(FIRST), "rollout.yaml": policy})
         with stack.service_running():
@@ -199,7 +199,7 @@ def shortened(policy: Path) -> str:
     text = policy.read_text(encoding="utf-8")
     for name, seconds in SECONDS.items():
         text = re.sub(rf"\b{name}: \d\w+", f"{name}: {seconds}s", text)
-    return text
+    return f"{text}  timeouts: {{drain: 30s, settle: 3s}}\n"
 
 
 def with_header_step(policy: str) -> str:

@@ -5,9 +5,7 @@ metadata:
   namespace: serving
 spec:
   workload: dgd/chat
-  strategy: Parallel
   renames: Accepted
-  proof: Cluster
   gate: Automatic
   soak: 30m
   # The candidate gets more than its share of the replicas, because its prefix cache is colder than stable's.
@@ -16,14 +14,13 @@ spec:
   - {name: half, replicas: 75%, traffic: {weight: 50}}
   - {name: all, replicas: 100%}
   checks:
-  - {preset: errors, max: 1%, onFailure: Rollback}
+  - {preset: errors}
   # At most 1.5 times the latency that stable would have with the same load and cache hits.
-  - {preset: ttft, maxRatio: 1.5, warmup: 5m, onFailure: Rollback}
-  - {preset: itl, maxRatio: 1.5, warmup: 5m, onFailure: Rollback}
-  - {preset: answers, warmup: 5m, onFailure: Rollback}
+  - {preset: ttft, warmup: 5m}
+  - {preset: itl, warmup: 5m}
+  - {preset: answers, warmup: 5m}
   # Before any traffic, the service sends a few requests to a frontend of each revision.
-  - {preset: probe, onFailure: Rollback}
-  timeouts: {drain: 10m, settle: 10s}
+  - {preset: probe}
   gateway:
     parentRefs: [{name: inference-gateway, namespace: gateways}]
     hostnames: [chat.example.com]

@@ -10,7 +10,7 @@ spec:
     replicas: 25%
     traffic: {weight: 10}
     checks:
-    - {name: eval, external: true, beforeTraffic: true, onFailure: Rollback}
+    - {name: eval, external: true, beforeTraffic: true}
   - {name: half, replicas: 50%}
   - {name: all, replicas: 100%}
   route: chat

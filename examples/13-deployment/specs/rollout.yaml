@@ -3,8 +3,6 @@ kind: RevisionRollout
 metadata: {name: coder, namespace: serving}
 spec:
   workload: Deployment/coder
-  strategy: Parallel
-  renames: Accepted
   steps:
   - {name: canary, replicas: 25%}
   - {name: all, replicas: 100%}

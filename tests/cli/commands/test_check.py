@@ -15,7 +15,7 @@ from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving
 from tests.servers.canary_gateway import RIGHT_ANSWERS, serve_gateway
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.derived]
 
 EXAMPLE = ROOT / "examples/09-external-evaluation"
 CHAT = ("ms/chat", "-n", "serving")

@@ -25,7 +25,7 @@ from tests.project.checkout import ROOT
 from tests.servers.api_server import Answer, ApiServer
 from tests.servers.crds import DYNAMO, KTHENA, MODEL_ROUTES, PLURALS, ROUTES, install_crds
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.derived]
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,8 @@ from tests.forge.support.commit_statuses import set_status
 from tests.forge.support.fake_testbeds import on_github
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 
+pytestmark = pytest.mark.derived
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
