@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from datetime import timedelta
 from itertools import count
+from math import inf
 from threading import Event
 
 import pytest
@@ -67,8 +68,8 @@ def list_pods(stage, version, image="engine:"):
     }
 
 
-def run_old_until(stage, old, is_reached):
-    """Run passes of the old release, and merge the gates that it opens."""
+def run_old_until(stage, old, is_reached, merges=inf):
+    """Run passes of the old release, and merge the gates that it opens, at most `merges` in all."""
     for _ in range(40):
         if not stage.settings["pipelines"][0]["apply"]:
             stage.sync()
@@ -78,7 +79,7 @@ def run_old_until(stage, old, is_reached):
         stage.now += timedelta(seconds=stage.pace)
         request = {"settings": stage.settings, "now": stage.now.isoformat(), "abort": False}
         print(json.dumps(request), file=old.stdin, flush=True)
-        if not json.loads(old.stdout.readline())["wrote"] and stage.gates():
+        if not json.loads(old.stdout.readline())["wrote"] and stage.gates() and len(stage.merged) < merges:
             stage.merge()
     raise AssertionError(f"the old release did not get there: {stage.images()} {status_of(stage.stands())}")
 
@@ -125,7 +126,7 @@ def test_a_short_policy_keeps_its_open_gate_and_gets_the_new_defaults_with_its_n
     with start_passes(unpack_release(RELEASE, tmp_path)) as old:
         run_old_until(stage, old, lambda: len(list_pods(stage, "v1")) == 4)
         stage.change("engine:v1", "engine:v2")
-        run_old_until(stage, old, lambda: stage.merged and stage.gates() and list_pods(stage, "v2"))
+        run_old_until(stage, old, lambda: stage.merged and stage.gates() and list_pods(stage, "v2"), merges=1)
     gates, stable, candidate = stage.gates(), list_pods(stage, "v1"), list_pods(stage, "v2")
     assert (len(gates), len(stable), len(candidate)) == (1, 3, 1)
 
@@ -140,7 +141,8 @@ def test_a_short_policy_keeps_its_open_gate_and_gets_the_new_defaults_with_its_n
     assert (policy.gateway, [check for step in policy.steps for check in step.checks]) == (None, [])
 
     stage.change("engine:v2", "engine:v3")
-    stage.turn()
+    for _ in range(3):
+        stage.turn()
     policy = stage.stands().state.accepted.parsed_policy
     assert (policy.gateway.services, len(policy.steps)) == (("chat",), 2)
     assert any(check.probe for check in policy.steps[0].checks)
