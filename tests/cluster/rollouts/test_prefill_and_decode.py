@@ -91,6 +91,7 @@ def test_no_pair_crosses_revisions_in_an_abort(stage):
 
 
 @pytest.mark.parametrize("gateway", ["agentgateway.dev/agentgateway"], ids=["agentgateway"])
+@pytest.mark.derived
 def test_fleet_policy_of_the_readme_takes_one_merge_and_one_spare_group(stage):
     blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
     (policy,) = (block.text for block in blocks if "ModelServing/chat" in block.text)

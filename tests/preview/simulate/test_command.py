@@ -1,7 +1,6 @@
 """The `simulate` command: it takes two manifests and prints a timeline and a verdict."""
 
 import json
-import re
 from datetime import datetime, timedelta
 from pathlib import Path
 from xml.etree import ElementTree
@@ -14,7 +13,6 @@ from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.cli.app import app
 from gitops_rollout.preview.simulate.faults import fault_descriptions
 from tests.planner.support.routed import ALL_GATES
-from tests.preview.simulate.judge.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
 from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.judge.monitor import Judge
 from tests.preview.simulate.judge.strict import judge_by_default
@@ -64,18 +62,13 @@ def test_canary_example_violates_no_invariant(files: Path, words: tuple[str, ...
     assert simulate(files, "--kthena", "v1.1", *policies, *words).exit_code == 0
 
 
-def test_docs_list_every_fault_and_invariant() -> None:
+def test_docs_list_every_fault() -> None:
     page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
-    listed = re.findall(r"`([a-z]+(?:-[a-z]+)+)`(†?)", page.partition("## Invariants")[2])
-    assert sorted(listed) == sorted(
-        (invariant.id, "†" if invariant.needs_careful_users else "")
-        for invariant in (*INVARIANTS, *PASS_AND_RUN_INVARIANTS)
-    )
     assert [name for name, what in fault_descriptions().items() if name not in page or what not in page] == []
 
 
 def test_docs_list_every_excuse() -> None:
-    page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
+    page = (ROOT / "tests/preview/simulate/README.md").read_text(encoding="utf-8")
     assert [excuse for excuse in Excuse if f"| `{excuse}` |" not in page] == []
 
 

@@ -1,8 +1,8 @@
 """The catalog of all invariants, and the functions that check them after a commit or a step.
 
 An entry ties an ID and a sentence to a check function and to the workloads that it applies to. The
-docstring of each check function states its rule in full. To add an invariant, write its check, list it here
-and add its ID to docs/internals/simulator.md.
+docstring of each check function states its rule in full. To add an invariant, write its check and list it
+here.
 """
 
 from collections.abc import Callable, Iterator

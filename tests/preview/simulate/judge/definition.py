@@ -47,7 +47,7 @@ class Invariant:
     """
 
     id: str
-    """A short name, printed before the sentence and listed in docs/internals/simulator.md."""
+    """A short name, printed before the sentence."""
     sentence: str
     """The property, as a failed test shows it."""
     commit_check: Callable[[CommitChange], str] | None = None

@@ -20,7 +20,7 @@ LONGEST_ABSENCE = timedelta(minutes=1440)
 
 
 class Excuse(StrEnum):
-    """A reason not to judge a tick. docs/internals/simulator.md gives the cause and duration of each."""
+    """A reason not to judge a tick. The README above has the cause and duration of each."""
 
     CARELESS_USER = "careless-user"
     SCALED_TO_ZERO = "scaled-to-zero"
