@@ -121,8 +121,9 @@ spec: {workload: ms/chat, proof: Cluster, steps: [25%, 100%]}
 @pytest.mark.slow
 @pytest.mark.derived
 def test_a_short_policy_keeps_its_open_gate_and_gets_the_new_defaults_with_its_next_revision(stage, tmp_path):
-    specs = {"chat": model_serving("engine:v1", app="chat"), "service": service({"app": "chat"})}
-    commit_objects(stage, **specs, rollout=SHORT_POLICY)
+    with_gpu = "name: main\n            resources: {limits: {nvidia.com/gpu: 1}}"
+    chat = model_serving("engine:v1", app="chat").replace("name: main", with_gpu)
+    commit_objects(stage, chat=chat, service=service({"app": "chat"}), rollout=SHORT_POLICY)
     with start_passes(unpack_release(RELEASE, tmp_path)) as old:
         run_old_until(stage, old, lambda: len(list_pods(stage, "v1")) == 4)
         stage.change("engine:v1", "engine:v2")

@@ -30,7 +30,7 @@ def test_a_commit_status_on_a_draft_pull_request_decides_the_rollout(server, tmp
         create_gateway(server, CONTROLLER, stage.namespace, "inference-gateway")
         stage.players.append(GatewayPlayer(server, stage.namespace))
         stage.ran_before("chat.yaml", "route.yaml")
-        stage.change("  steps:", "  proof: Cluster\n  gate: Automatic\n  steps:", "rollout.yaml")
+        stage.change("  steps:", "  checks: []\n  soak: 0s\n  gate: Automatic\n  steps:", "rollout.yaml")
         stage.until("Stable", merges=0)
         stage.change("0.10.1", "0.10.2")
         published = stage.until("WaitingForCheck", merges=0).state.published
