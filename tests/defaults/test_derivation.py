@@ -44,6 +44,15 @@ def test_strategy_and_route(kind, way, options, strategy, route):
     assert len(fields["steps"]) > 1
 
 
+@pytest.mark.parametrize("way", ["HTTPRoute", "ModelRoute"])
+def test_settings_of_the_gateway_apply_to_the_derived_route(way):
+    gateway = {"canaryHeader": {"name": "x-new", "value": "yes"}}
+    derived = derive(SERVING, others(SERVING, way, gateway=gateway))
+    named = derive(SERVING, others(SERVING, way, gateway=gateway, route=derived.derivation.fields["route"]))
+    assert derived.policy == named.policy
+    assert "x-new" in str(derived.policy.gateway)
+
+
 def test_route_to_a_service_gets_no_pool():
     assert derive(SERVING, others(SERVING, "HTTPRoute")).derivation.fields["gateway"]["backend"] == "Service"
 

@@ -50,6 +50,13 @@ def test_two_services_are_not_guessed_between(team):
     assert "route" not in read_gate(team).splitlines()[0]
 
 
+def test_gateway_without_a_route_takes_the_route_of_the_source_over(team):
+    text = others(SERVING, "HTTPRoute", strategy="Parallel", gateway={"implementation": "traefik"})
+    assert offer(team, SERVING, text).code == 0
+    assert "-attach-" in team.gates()[0]
+    assert "chat-rollout" in read_gate(team)
+
+
 def test_open_gate_keeps_its_policy(team):
     offer(team, SERVING, others(SERVING, "none", strategy="Parallel"))
     before = read_gate(team).partition("Rollout-Source")[0]

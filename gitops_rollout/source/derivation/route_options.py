@@ -6,7 +6,7 @@ from dataclasses import replace
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES
 from gitops_rollout.api.json_values import Object, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend, parse_route_reference
-from gitops_rollout.api.policy.parsing import RouteFields
+from gitops_rollout.api.policy.parsing import RolloutSpec, RouteFields, read_route_fields
 from gitops_rollout.source.derivation.routes import STREAM_TIMEOUT, Route, RouteFinder
 from gitops_rollout.source.derivation.service_routes import find_service_routes
 from gitops_rollout.source.derivation.subject import Subject
@@ -33,7 +33,7 @@ def list_routes(subject: Subject) -> list[Route]:
     Of the latter, a route comes before the Service behind it. One with `rivals` needs the user's choice.
     """
     if routing := find_written_routing(subject):
-        return list(_complete_written(subject, routing))
+        return list(_complete_settings(subject, routing)) or list(_complete_written(subject, routing))
     if "route" in subject.written:
         return []
     finder, spec = build_finder(subject), subject.spec
@@ -74,6 +74,19 @@ def _list_names(route: Route) -> set[str]:
 
 def _with_settings(route: Route, settings: Object) -> Route:
     return replace(route, fields={**route.fields, "gateway": settings})
+
+
+def _complete_settings(subject: Subject, routing: RouteFields) -> Iterator[Route]:
+    """A `gateway` that names neither a route nor a parent has settings for the source's route."""
+    if "route" in subject.written or routing.gateway.parent_refs:
+        return
+    if not (routes := build_finder(subject).find_existing(subject.spec)):
+        return
+    found = next((route for route in routes if _is_in_use(subject, route)), None) or _choose(subject, routes)
+    name = found.fields["route"]
+    named = read_route_fields(RolloutSpec.model_construct(route=name, gateway=routing.gateway))
+    for route in _complete_written(subject, named or routing):
+        yield replace(route, fields={**route.fields, "route": name}, rivals=found.rivals)
 
 
 def _complete_written(subject: Subject, routing: RouteFields) -> Iterator[Route]:
