@@ -18,6 +18,7 @@ from tests.commits.application import Application
 from tests.commits.node import CONTROLLERS
 from tests.manual.deployment_team import Team
 from tests.manual.guide import follows
+from tests.manual.pod import env_command
 from tests.manual.production import NAMESPACE, SET_UP, finish_install, install, open_production
 from tests.servers.sync_tools import argocd, real_controllers
 from tests.upgrade.unpacking import start_passes, unpack_release
@@ -149,5 +150,11 @@ def upgrade_during_rollout(version, guide, team, tmp_path):
     assert (team.sync_and_call(), team.pods().keys()) == ({"2"}, both.keys() - stable.keys())
     assert len(team.merged) == 1
     assert address in (service["metadata"]["uid"] for service in team.list("/api/v1", "services"))
+
+    assert "sync: login" in guide.shell(f"{env_command(variables)} gitops-rollout doctor", 3)
+    team.push({})
+    # It replaces the sync tool's login, and then waits in vain: no kubelet runs the service's pod here.
+    assert "describe pods" in guide.shell("gitops-rollout install --yes --timeout 5s", 1)
+    assert (team.sync_and_call(), team.pods().keys()) == ({"2"}, both.keys() - stable.keys())
     with team.service(variables):
         guide.run()

@@ -56,6 +56,14 @@ class Environment:
         self.stage.until("Stable")
         self.settle()
 
+    def retry(self, old: str, new: str) -> None:
+        """Roll out a revision that was aborted before, which takes `gate retry`."""
+        self.stage.change(old, new)
+        self.stage.turn()
+        self.stage.run_command("retry")
+        self.stage.until("Stable")
+        self.settle()
+
     def scale(self, old: int, new: int) -> None:
         """Change the number of groups, and merge nothing."""
         self.stage.change(f"\n  replicas: {old}", f"\n  replicas: {new}")

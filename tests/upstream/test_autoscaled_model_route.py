@@ -44,6 +44,6 @@ def test_late_abort_and_retry_fail_no_request(environment, tmp_path):
             stage.until("Stable")
             assert (stage.images(), autoscaler()["scaleTargetRef"]["name"]) == ({IMAGE + OLD: 4}, "chat")
 
-            environment.roll_out(OLD, NEW)
+            environment.retry(OLD, NEW)
             assert (stage.images(), autoscaler()["minReplicas"]) == ({IMAGE + NEW: 4}, 2)
     assert ({answer for _, _, answer in answers}, environment.fewest_ready()) == ({OLD, NEW}, 4), answers

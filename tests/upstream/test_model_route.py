@@ -47,13 +47,12 @@ def test_canary_abort_and_retry_fail_no_request(environment, layout):
         stage.until("Stable")
         assert (sample(environment, 20, MARK), list(stage.images())) == ({OLD: 20}, [IMAGE + OLD])
 
-        stage.change(OLD, NEW)
-        stage.until("Stable")
+        environment.retry(OLD, NEW)
         assert (sample(environment, 20), list(stage.images())) == ({NEW: 20}, [IMAGE + NEW])
 
         if layout != "example":  # the example's ModelServer selects a name that is gone by now
             environment.commit(
-                {"rollout.yaml": with_spec(files, "rollout.yaml", route=None, steps=None)["rollout.yaml"]}
+                {"rollout.yaml": with_spec(files, "rollout.yaml", route=[], steps=None)["rollout.yaml"]}
             )
             stage.until("Stable")
             assert stage.live("ModelRoute", "chat-rollout")["reason"] == "NotFound"
@@ -137,7 +136,7 @@ def test_constant_group_label_fails_no_request(environment, replicas):
         stage.until("Stable")
         assert set(environment.kubelet.pods) == first
 
-        environment.roll_out(OLD, NEW)
+        environment.retry(OLD, NEW)
         assert stage.images() == {IMAGE + NEW: 2 * replicas}
     assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
 

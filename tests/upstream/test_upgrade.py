@@ -127,7 +127,7 @@ def test_a_short_policy_keeps_its_open_gate_and_gets_the_new_defaults_with_its_n
     with start_passes(unpack_release(RELEASE, tmp_path)) as old:
         run_old_until(stage, old, lambda: len(list_pods(stage, "v1")) == 4)
         stage.change("engine:v1", "engine:v2")
-        run_old_until(stage, old, lambda: stage.merged and stage.gates() and list_pods(stage, "v2"), merges=1)
+        run_old_until(stage, old, lambda: "100pct" in str(stage.gates()), merges=1)
     gates, stable, candidate = stage.gates(), list_pods(stage, "v1"), list_pods(stage, "v2")
     assert (len(gates), len(stable), len(candidate)) == (1, 3, 1)
 

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from datetime import timedelta
+from unittest.mock import patch
 
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
@@ -109,8 +110,9 @@ class Journey:
         return self.reports[self.stage.workload[1]].state
 
     def status(self):
-        """Return the output of `status`, on one line."""
-        output = self.stage.typed("status", self.stage.workload[1]).out
+        """Return the output of `status` at the stage's time, on one line."""
+        with patch("gitops_rollout.cli.handlers.status.datetime", **{"now.return_value": self.stage.now}):
+            output = self.stage.typed("status", self.stage.workload[1]).out
         print(output)
         return " ".join(output.split())
 
