@@ -1,12 +1,13 @@
 """List the routes that a workload's policy may have, best first."""
 
+import copy
 from collections.abc import Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES
 from gitops_rollout.api.json_values import Object, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend, parse_route_reference
-from gitops_rollout.api.policy.parsing import RolloutSpec, RouteFields, read_route_fields
+from gitops_rollout.api.policy.parsing import RouteFields, read_route_fields
 from gitops_rollout.source.derivation.routes import STREAM_TIMEOUT, Route, RouteFinder
 from gitops_rollout.source.derivation.service_routes import find_service_routes
 from gitops_rollout.source.derivation.subject import Subject
@@ -78,13 +79,14 @@ def _with_settings(route: Route, settings: Object) -> Route:
 
 def _complete_settings(subject: Subject, routing: RouteFields) -> Iterator[Route]:
     """A `gateway` that names neither a route nor a parent has settings for the source's route."""
-    if "route" in subject.written or routing.gateway.parent_refs:
+    written = subject.source.policies.revision_rollouts[subject.key].fields
+    if written is None or "route" in subject.written or routing.gateway.parent_refs:
         return
     if not (routes := build_finder(subject).find_existing(subject.spec)):
         return
     found = next((route for route in routes if _is_in_use(subject, route)), None) or _choose(subject, routes)
     name = found.fields["route"]
-    named = read_route_fields(RolloutSpec.model_construct(route=name, gateway=routing.gateway))
+    named = read_route_fields(copy.replace(written, route=name))
     for route in _complete_written(subject, named or routing):
         yield replace(route, fields={**route.fields, "route": name}, rivals=found.rivals)
 
