@@ -84,7 +84,8 @@ def test_the_old_owner_can_be_deleted_before_the_output_is_published(environment
     take(environment)
     if environment.tool.name == "argocd":
         assert "syncWindows" not in environment.objects.get(argocd.INSTALLED[-1])["spec"]
-    assert not [check for check in warnings(environment) if check.startswith(("sync", "old owner"))]
+    left = warnings(environment).keys() - {"sync: login rollouts-read"}  # the only login here can push
+    assert not [check for check in left if check.startswith(("sync", "old owner"))]
 
     # No old field manager keeps a field that the source drops.
     environment.pipeline.commit({"notes.yaml": config(value="new")})
