@@ -3,7 +3,10 @@
 Usage: python -m tests.bench.single_replica [COMMITS [SEED [GATE]]]
 
 The reconciler, Git and the probe are real. The clock, the cluster and the engine are simulated.
-docs/reference/performance.md describes the method.
+The plain Deployment is a calculation, in which each commit restarts the pod at once. The mix of commits
+follows five public repositories: of the new templates, 24 % crash and 6 % answer with garbage, which counts
+as down. A burst is a series of commits less than 20 minutes apart, measured until an hour after the last. A
+load takes 10 minutes, and a merge 10 seconds. Syncs, a pod's shutdown and the probe's requests take no time.
 """
 
 import sys
