@@ -14,7 +14,6 @@ from typing import Protocol
 from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, sequence, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, Thresholds
-from gitops_rollout.cluster.client.node_pods import NO_NODE
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.quotas import limit_exceeded_by
@@ -159,6 +158,7 @@ class _Round:
         return _require(self.cluster.list_if_allowed(api_version, kind, ""), kind)
 
     def _list_pods_on(self, node: str) -> list[Object]:
+        """An empty name lists the pods without a node."""
         return [*filter(is_active, _require(self.cluster.list_pods_on(node), "Pod"))]
 
     @cached_property
@@ -294,7 +294,7 @@ class _Round:
     def _may_have_rivals(self) -> bool:
         """Return whether a pending pod, or a job that has none yet, wants the successors' kind of GPU."""
         return any(
-            accelerators_by_resource(pod).keys() & self._resources for pod in self._list_pods_on(NO_NODE)
+            accelerators_by_resource(pod).keys() & self._resources for pod in self._list_pods_on("")
         ) or bool(find_rivals((), self._resources, self._matcher, self._queues))
 
     def _explain_unknown_nodes(self) -> str:
