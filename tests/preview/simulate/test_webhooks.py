@@ -3,7 +3,7 @@
 from copy import replace
 
 import pytest
-from hypothesis import assume, given
+from hypothesis import assume, example, given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.controllers import Kthena
@@ -36,6 +36,7 @@ def render(kind, manifest, controls):
 
 @drawn(200)
 @given(VERSIONS, st.integers(1, 8), LIMITS, LIMITS, LIMITS)
+@example(Kthena.V1_0, 1, 2, None, None)
 def test_model_serving_passes_at_every_number_of_groups(version, replicas, unavailable, surge, budget):
     is_new = version is Kthena.V1_1
     manifest = groups(
@@ -44,7 +45,7 @@ def test_model_serving_passes_at_every_number_of_groups(version, replicas, unava
     if is_new and budget is not None:
         manifest["spec"].setdefault("rolloutStrategy", {})["evictionStrategy"] = {"minAvailable": budget}
     assume(not any(model_serving_refusals(manifest, version)))
-    kind = ModelServingKind(CONTROLLERS[version]).under(Strategy.PARALLEL)
+    kind = ModelServingKind(CONTROLLERS[version], version_assumed=False).under(Strategy.PARALLEL)
     controls = controls_of(manifest)
     for count in range(replicas + 1):
         scaled = render(kind, manifest, kind.parallel.with_replicas(controls, {WHOLE: count}))
