@@ -113,7 +113,7 @@ PHASES: tuple[Phase, ...] = (
     update_planned_counts,  # resize a planner's workers for the step, and hand their counts back
     parking.update_parking,  # postpone the parking partition while it would do harm
     config_maps.release_plain_names,  # point former revisions at the copies of their ConfigMaps
-    startup_deadlines.record_deadlines,  # allow for the pods' startup probes
+    startup_deadlines.record_deadlines,  # allow for slow starts
     pool_lifecycle.record_services,  # after all phases that change the revisions, which its input describes
     notes.add_notes,  # explain to the user why the rollout is not moving
 )

@@ -21,7 +21,7 @@ class Inherited:
     lacks_service_precautions: bool = False
     """The followed Services are recorded without the precautions for a change of their selectors."""
     lacks_deadlines: bool = False
-    """The timeouts that startup probes extend are not recorded."""
+    """The recorded timeouts may not allow for startup probes or init containers."""
     keeps_services_in_place: bool = False
     """The release would move a Service out of `_services` again, and may still be running."""
     skips_pacing: bool = False

@@ -84,7 +84,7 @@ def _list_inherited_rules(number: int) -> Inherited:
         lacks_addresses=number < 4,
         keeps_addresses=number < 8,
         lacks_service_precautions=number < 5,
-        lacks_deadlines=number < 5,
+        lacks_deadlines=number < 8,
         keeps_services_in_place=number < 5,
         skips_pacing=number < 5,
         has_smaller_rounds=number < 7,

@@ -32,7 +32,7 @@ LAST_FORMAT_WITH = {
     "lacks_addresses": 3,
     "keeps_addresses": 7,
     "lacks_service_precautions": 4,
-    "lacks_deadlines": 4,
+    "lacks_deadlines": 7,
     "keeps_services_in_place": 4,
     "skips_pacing": 4,
     "has_smaller_rounds": 6,
