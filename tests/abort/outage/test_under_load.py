@@ -31,7 +31,8 @@ def start_canary(team):
     clients.wait_until_served()
     team.stack.enter_context(sending_requests(clients, team.loop))
     team.commit(BAD)
-    until(lambda: (row := team.workload())["state"] == "Soaking" and row["requests"] == 50)
+    # If Prometheus has not scraped stable yet, the first step waits until the service asks it again.
+    until(lambda: (row := team.workload())["state"] == "Soaking" and row["requests"] == 50, 360)
     assert count_bad(clients) > 60
     return clients
 
