@@ -1,8 +1,6 @@
 """The entry point: run the command line, and turn errors into messages and exit codes."""
 
-import atexit
 import errno
-import gc
 import io
 import os
 import sys
@@ -20,6 +18,7 @@ from gitops_rollout.api.errors import (
 )
 from gitops_rollout.api.text.controls import replace_controls, single_line
 from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.startup import begin_startup
 
 DEFAULT_REMEDIES = {
     BranchProtected.reason: "let the configured identity push the output branch and gitops-rollout/gate/*; "
@@ -57,11 +56,8 @@ def main() -> None:
 
 
 def _run() -> None:
-    # Collect garbage less often: imports and specs create many objects but few cycles. Freezing at exit skips
-    # the final collection.
-    gc.set_threshold(max(20_000, gc.get_threshold()[0]))
-    atexit.register(gc.freeze)
-    # Imports take most of a command's time. Doing them here lets `main` handle a Ctrl-C during them too.
+    begin_startup(sys.argv[1:])
+    # Importing here lets `main` handle a Ctrl-C during the imports too.
     from gitops_rollout.cli.app import app  # noqa: PLC0415
 
     try:

@@ -3,7 +3,7 @@
 Start at `app`, the root Typer application, which lists every command and imports it only when it runs. The
 commands are declared in `commands`, with `decorators` for their shared options. `handlers` carries them out,
 and their shared output code is in `printing`. `init` and `install` have the terminal side of those commands,
-and `help_page` lays out `--help`.
+and `help_page` lays out `--help`. `startup` tunes the interpreter for the imports.
 
 `options` and `exit_codes` are shared by all commands. `selection` turns options into a `SelectedPipeline` or
 `SelectedWorkload` (see `selected`), with help from `pipeline_search` and `user_token`; `workload_lookup`

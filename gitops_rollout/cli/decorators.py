@@ -17,6 +17,7 @@ from gitops_rollout.cli.options import (
     Workload,
 )
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
+from gitops_rollout.cli.startup import end_startup
 
 
 def handled(declaration: Callable[..., None]) -> Callable[..., None]:
@@ -25,6 +26,7 @@ def handled(declaration: Callable[..., None]) -> Callable[..., None]:
     @functools.wraps(declaration)
     def run(*arguments: object, **options: object) -> None:
         module = import_module(declaration.__module__.replace(".commands.", ".handlers."))
+        end_startup()
         call = signature(declaration).bind(*arguments, **options)
         call.apply_defaults()
         getattr(module, declaration.__name__)(**call.arguments)

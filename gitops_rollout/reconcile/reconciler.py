@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, partial
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.errors import (
     BranchProtected,
@@ -28,7 +29,6 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.observer import MetricsObserver
-from gitops_rollout.checks.probe.prober import Prober
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.infra.net.progress import report_progress
@@ -110,6 +110,9 @@ from gitops_rollout.source.parsed_source import Source, unreachable_source
 from gitops_rollout.source.reader import SourceReader
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import workload_ref
+
+if TYPE_CHECKING:
+    from gitops_rollout.checks.probe.prober import Prober
 
 MAX_PUSH_ATTEMPTS = 5
 """Number of attempts per pass when somebody else pushes to the output branch first."""

@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.hold import Hold
@@ -12,7 +13,6 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.observer import MetricsObserver
-from gitops_rollout.checks.probe.prober import Prober
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.own_objects import injected_labels
@@ -46,6 +46,9 @@ from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
 from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.rendering.prune_protection import remove_prune_protection
+
+if TYPE_CHECKING:
+    from gitops_rollout.checks.probe.prober import Prober
 
 
 @dataclass(frozen=True, kw_only=True)

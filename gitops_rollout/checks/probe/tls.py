@@ -4,7 +4,6 @@ import ssl
 from dataclasses import dataclass
 
 from gitops_rollout.api.errors import CredentialsRefused
-from gitops_rollout.infra.net.tls import create_tls_context
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,6 +15,8 @@ class Tls:
 
 def load_tls(ca_file: str | None, server_name: str | None, *, checks_name: bool = True) -> Tls:
     """Trust the certificates in `ca_file`, or else the system's authorities. Raises CredentialsRefused."""
+    from gitops_rollout.infra.net.tls import create_tls_context  # noqa: PLC0415  # loads urllib3
+
     try:
         context = create_tls_context(ca_file)
     except OSError, ValueError:

@@ -317,7 +317,7 @@ def _build_reviewer(
 ) -> OwnerReviewer | None:
     if not report.source_commit:
         return None
-    source = runner._read_source_after(report.output_commit, report.source_commit)
+    source = runner.read_source_after(report.output_commit, report.source_commit)
     return OwnerReviewer(runner.pipeline, source, frozenset(filter(None, accept.split(","))), forced)
 
 

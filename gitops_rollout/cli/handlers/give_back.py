@@ -76,7 +76,7 @@ def give_back(where: SelectedPipeline, *, restart: bool, dry_run: bool, exported
         report = runner.preview(datetime.now(UTC))
         if not report.source_commit or report.source_error:
             raise Refused("the source cannot be read, so the old owners cannot be checked against it")
-        source = runner._read_source_after(report.output_commit, report.source_commit)
+        source = runner.read_source_after(report.output_commit, report.source_commit)
         branch = f"refs/heads/{runner.pipeline.output.branch}"
         output = read_output(
             runner.output, runner.output.refs(branch).get(branch), runner.pipeline.output.root

@@ -6,17 +6,20 @@ until the planner has noticed the overload, and its further workers have loaded.
 
 from collections.abc import Callable
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.planner.plan import Plan
 from gitops_rollout.planner.state.gate import rollout_steps, targets_former_stable
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.suggested_commands import suggest_override
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.replica_size import compare_smaller_workers
+
+if TYPE_CHECKING:
+    from gitops_rollout.planner.plan import Plan
 
 USE_PARALLEL = "Use `strategy: Parallel`, which starts as many GPUs as stable has"
 

@@ -6,13 +6,13 @@ object that runs. Until then the workload's folder stays as it is.
 
 from collections.abc import Iterable
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack_command
-from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.planner.state.inputs import Desired, PublishedState
 from gitops_rollout.planner.traffic import routing
@@ -20,6 +20,9 @@ from gitops_rollout.source.opt_in import object_key_of
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.workloads.chart_labels import list_version_labels
 from gitops_rollout.workloads.protocol import Kind
+
+if TYPE_CHECKING:
+    from gitops_rollout.cluster.observe.observer import ClusterObserver
 
 _RESTORE = "Restore the RevisionRollout"
 

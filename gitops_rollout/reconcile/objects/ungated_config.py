@@ -6,6 +6,7 @@ instead of being rolled out in steps.
 
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object
@@ -16,9 +17,11 @@ from gitops_rollout.api.semantics.flux_variables import (
 from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.output.render.root import PassThroughObject
-from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.workloads.changes.references import find_references
+
+if TYPE_CHECKING:
+    from gitops_rollout.reconcile.objects.passthrough import PassThrough
 
 
 def warn_of_ungated_config(

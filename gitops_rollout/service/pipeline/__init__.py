@@ -1,10 +1,10 @@
 """Run one pipeline: connect its repositories, forge and cluster, and do a pass over them.
 
 Start with `PipelineRunner.run_pass` in `runner`, which lists the steps of a pass from top to bottom. `wiring`
-constructs the objects that those steps use, and `connections` opens each outside system from its settings.
-`settings_file` loads those settings, with this machine's `local_files`. `diagnosis` finds a pipeline's
-failures without running a pass, and `settings_drift` compares Git's settings with the service's. All of these
-modules do I/O.
+and `forge_wiring` construct the objects that those steps use, and `connections` opens each outside system
+from its settings. `settings_file` loads those settings, with this machine's `local_files`. `diagnosis` finds
+a pipeline's failures without running a pass, and `settings_drift` compares Git's settings with the service's.
+All of these modules do I/O.
 
 `single_pass` runs the pass of a command such as `once`. `borrowed_cache` copies a cache that another pass has
 locked. `schemas` chooses each kind's schema, from `crd_files`, the cluster or the bundled ones.

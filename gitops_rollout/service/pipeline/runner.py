@@ -6,10 +6,11 @@ aborts and rollbacks alone, without the source. Every pass begins with one.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial, reduce
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.errors import (
     BadSettings,
@@ -75,6 +76,9 @@ from gitops_rollout.service.pipeline.unowned_roots import UnownedRoots
 from gitops_rollout.service.pipeline.wiring import Commands, is_urgent
 from gitops_rollout.source.restriction import restriction_of
 from gitops_rollout.source.retired_owners import RetirementRecord, read_record
+
+if TYPE_CHECKING:
+    from gitops_rollout.forge.sync import PullRequestSync
 
 _CANNOT_PUSH = (BranchProtected, PushRejected, NotSigned)
 _COMMAND_QUERY_SECONDS = 5
@@ -386,13 +390,15 @@ class PipelineRunner(OutageWatcher):
     def _comment_on_source_pull_requests(self, report: Report, now: datetime) -> Report:
         if self.pipeline.previews is None or not report.source_commit:
             return report
-        with self._preview_publisher(
-            self.pipeline.previews, partial(self.preview_commit, now), report.output_commit
+        from gitops_rollout.service.pipeline.forge_wiring import open_previews  # noqa: PLC0415
+
+        with open_previews(
+            self, self.pipeline.previews, partial(self.preview_commit, now), report.output_commit
         ) as previews:
             return _with_warnings(report, previews.publish(report))
 
     def _with_token_expiries(self, report: Report, now: datetime) -> Report:
-        expiries = read_token_expiries(self.pipeline, self._connect_output_forge)
+        expiries = read_token_expiries(self.pipeline, self.connect_output_forge)
         return _with_warnings(replace(report, token_expiries=expiries), warn_of_expiries(expiries, now))
 
     def _with_old_owners(self, report: Report, now: datetime) -> Report:
@@ -533,7 +539,7 @@ class PipelineRunner(OutageWatcher):
     def probe(self, report: Report) -> Report:
         """Add the failures that read-only checks of the forge and the cluster find to a previewed report."""
         if self.pipeline.forge is not None:
-            connect = partial(self._connect_output_forge, self.pipeline.forge)
+            connect = partial(self.connect_output_forge, self.pipeline.forge)
             report = _with_warnings(report, check_forge(connect, report, grouped=self.pipeline.gate_group))
         # A cluster that has just failed to answer is not waited for a second time.
         if self.pipeline.apply and not (self.cluster_observer and self.cluster_observer.failures):
@@ -580,6 +586,13 @@ class PipelineRunner(OutageWatcher):
             read_record=records.read,
             read_heads=records.read_heads,
         )
+
+    def _pull_request_sync(
+        self, settings: ForgeSettings, report: Report, execute: Callable[[Commands], Report]
+    ) -> AbstractContextManager[PullRequestSync]:
+        from gitops_rollout.service.pipeline.forge_wiring import open_pull_requests  # noqa: PLC0415
+
+        return open_pull_requests(self, settings, report, execute)
 
     def _list_refs(self, before_source: Callable[[Mapping[str, str]], bool] | None = None) -> RemoteRefs:
         return self._reconciler(self.output, {}, PassCache(), self.earlier_environments).list_refs(
@@ -646,7 +659,7 @@ class PipelineRunner(OutageWatcher):
 
     def _with_links(self, report: Report, settings: ForgeSettings) -> Report:
         """Link the open gates. Only a machine without the service's cache has to ask the forge."""
-        cache = self._forge_cache
+        cache = self.forge_cache
         if {workload.gate_branch for workload in report.workloads} - {"", *cache.urls_by_branch}:
             timeout = min(self.settings.timeout, _COMMAND_QUERY_SECONDS)
             # The branch's name stands in for a link, and a pass reports the forge's failure.
@@ -695,5 +708,5 @@ def _read_environment(settings: Settings, name: str, commit: str, now: datetime)
         if report.source_error:
             raise RemoteUnavailable(report.source_error)
         has_commit = runner.source.has(commit) and runner.source.is_ancestor(commit, report.source_commit)
-        source = runner._read_source_after(report.output_commit, report.source_commit)
+        source = runner.read_source_after(report.output_commit, report.source_commit)
         return Environment(report, has_commit, source)

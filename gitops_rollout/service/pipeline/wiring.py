@@ -2,7 +2,7 @@
 
 `PipelineParts` holds the connections that stay open as long as the pipeline does. Its methods build the
 objects that live for one step of a pass, and its subclass `PipelineRunner` runs those steps. The Kubernetes
-client and the previews are imported lazily, because they are slow to load.
+client is imported lazily, because it is slow to load.
 """
 
 import copy
@@ -14,31 +14,21 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
 
-from gitops_rollout.api.config_maps import ConfigMapMode
 from gitops_rollout.api.errors import (
     BadSettings,
 )
 from gitops_rollout.api.settings.integrations import ForgeSettings
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings
 from gitops_rollout.api.settings.shared_metrics import list_metric_rivals
-from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.deleted_pods import DeletedPods
 from gitops_rollout.checks.metrics.observer import MetricsObserver
-from gitops_rollout.checks.probe.prober import Prober
 from gitops_rollout.cluster.apply.inventory_reader import is_same_owner, owner_of_output
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.observe.controller_version import ControllerVersions
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.sync_tools.sync_requests import SyncRequests
 from gitops_rollout.forge.cache import ForgeCache
-from gitops_rollout.forge.commands.executor import CommandExecutor
-from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors
-from gitops_rollout.forge.pull_requests.gate_status import GateStatuses
-from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
-from gitops_rollout.forge.results.publisher import ResultComments
-from gitops_rollout.forge.results.source_commit import ResultSource
-from gitops_rollout.forge.sync import PullRequestSync
 from gitops_rollout.infra.cache.private_folder import private_folder
 from gitops_rollout.infra.cache.sqlite import SqliteCache
 from gitops_rollout.infra.ports import Forge, Metrics, Repository, Routers, SourceRepository
@@ -86,7 +76,7 @@ from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import kinds_of
 
 if TYPE_CHECKING:
-    from gitops_rollout.forge.previews.publisher import PreviewPublisher
+    from gitops_rollout.checks.probe.prober import Prober
 
 Commands = Mapping[WorkloadKey, Command]
 
@@ -195,10 +185,10 @@ class PipelineParts:
     @property
     def gate_groups(self) -> GateGroups:
         """The manager of the group branches, each of which approves several gates with one merge."""
-        return GateGroups(self.output, self._gate_owner)
+        return GateGroups(self.output, self.gate_owner)
 
     @property
-    def _gate_owner(self) -> GateOwner:
+    def gate_owner(self) -> GateOwner:
         return GateOwner(self.committer, self.pipeline.output.branch_and_root)
 
     @property
@@ -242,7 +232,7 @@ class PipelineParts:
             outage=self.outages.read(),
         )
 
-    def _read_source_after(self, output_commit: str | None, commit: str) -> Source:
+    def read_source_after(self, output_commit: str | None, commit: str) -> Source:
         """Read a source commit as a pass on `output_commit` would."""
         output = read_output(self.output, output_commit or None, self.pipeline.output.root)
         reader = with_recorded_charts(self.reader, output)
@@ -316,79 +306,11 @@ class PipelineParts:
     # Forge
 
     @property
-    def _forge_cache(self) -> ForgeCache:
+    def forge_cache(self) -> ForgeCache:
         return ForgeCache.read(self.pass_cache_file.with_name("forge.json"))
 
-    def _connect_output_forge(self, forge: ForgeSettings) -> Forge:
+    def connect_output_forge(self, forge: ForgeSettings) -> Forge:
         return connect_forge(forge, self.pipeline.output.branch, self.settings.timeout)
-
-    def _connect_source_forge(self, forge: ForgeSettings) -> Forge:
-        return connect_forge(forge, self.pipeline.source.branch, self.settings.timeout, forks=True)
-
-    @contextmanager
-    def _pull_request_sync(
-        self, settings: ForgeSettings, report: Report, execute: Callable[[Commands], Report]
-    ) -> Iterator[PullRequestSync]:
-        """Connect to the forge to sync the gates' pull requests. `execute` runs commands from comments."""
-        root, options = self.pipeline.output.root, self.settings.pipeline_option(self.pipeline.name)
-        with ExitStack() as stack:
-            forge = stack.enter_context(closing(self._connect_output_forge(settings)))
-            approval = self._independent_approval(forge, stack) if settings.independent_approval else None
-            statuses = GateStatuses(forge, settings.kind, approval)
-            executor = CommandExecutor(forge, self.output, root, execute, report, options, statuses)
-            yield PullRequestSync(
-                forge,
-                settings,
-                self.output,
-                self._gate_owner,
-                executor,
-                self._forge_cache,
-                commands_lock=self.commands_lock,
-                results=ResultComments(
-                    forge, self.output, root, self.kinds, self.pipeline.name, self._result_source(stack)
-                ),
-            )
-
-    def _result_source(self, stack: ExitStack) -> ResultSource | None:
-        settings = self.pipeline.previews or source_forge(self.pipeline)
-        if settings is None:
-            return None
-        return ResultSource(
-            self.source,
-            read=lru_cache(4)(self.reader.read),
-            connect=lru_cache(1)(lambda: stack.enter_context(closing(self._connect_source_forge(settings)))),
-            versions_config_maps=self.pipeline.config_maps is ConfigMapMode.VERSIONED,
-            expects_comments=self.pipeline.previews is not None,
-        )
-
-    def _independent_approval(self, forge: Forge, stack: ExitStack) -> IndependentApproval:
-        forge_of_source = None
-        if (settings := source_forge(self.pipeline)) is not None:
-            forge_of_source = stack.enter_context(closing(self._connect_source_forge(settings)))
-        authors = ChangeAuthors(self.source, self.pipeline.source.branch, self.reader.read, forge_of_source)
-        # The authors.json of earlier releases lacks the editors of ConfigMaps.
-        cache = self.pass_cache_file.with_name("gate-authors.json")
-        return IndependentApproval(forge, self.output, self.pipeline, self.kinds, authors, cache)
-
-    @contextmanager
-    def _preview_publisher(
-        self, settings: ForgeSettings, preview_commit: Callable[[str], Report], output_commit: str | None
-    ) -> Iterator["PreviewPublisher"]:
-        from gitops_rollout.forge.previews.publisher import PreviewPublisher  # noqa: PLC0415
-
-        cache = self.pass_cache_file.with_name("previews.json")
-        with closing(self._connect_source_forge(settings)) as forge:
-            yield PreviewPublisher(
-                forge,
-                self.source,
-                self.output,
-                self.pipeline,
-                self.kinds,
-                partial(self._read_source_after, output_commit),
-                preview_commit,
-                cache,
-                list_builds=self.reader.list_builds,
-            )
 
 
 def is_urgent(commands: Commands) -> bool:

@@ -43,7 +43,7 @@ def check_effects(runner: PipelineRunner, report: Report, now: datetime) -> Iter
 
     `report` is a preview of the next pass.
     """
-    source = runner._read_source_after(report.output_commit, report.source_commit)
+    source = runner.read_source_after(report.output_commit, report.source_commit)
     of_workloads = (
         problem for workload in report.workloads for problem in (*workload.problems, *workload.notes)
     )

@@ -89,9 +89,7 @@ def read_fleet(runner: PipelineRunner) -> Fleet:
         f"{name}/{SERVICES}" for name in namespaces if output.has_file(name, SERVICES, "kustomization.yaml")
     }
     source = (
-        runner._read_source_after(report.output_commit, report.source_commit)
-        if report.source_commit
-        else None
+        runner.read_source_after(report.output_commit, report.source_commit) if report.source_commit else None
     )
     retirement = read_record(runner.reader.parser.repository, report.source_commit) if source else None
     return Fleet(report, tuple(objects), tuple(sorted(folders)), source, retirement)

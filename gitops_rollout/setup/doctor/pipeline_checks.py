@@ -101,7 +101,7 @@ def run_doctor_checks(runner: PipelineRunner) -> dict[str, Finding]:
         findings["effects"] = Finding(Answer.UNKNOWN, f"the policies could not be checked: {error}")
     if runner.pipeline.forge is not None and findings["forge"].answer is not Answer.NO:
         findings.update(check_branch_rules(runner, runner.pipeline.forge, report))
-        expiries = read_token_expiries(runner.pipeline, runner._connect_output_forge)
+        expiries = read_token_expiries(runner.pipeline, runner.connect_output_forge)
         if warnings := [warning.message for warning in warn_of_expiries(expiries, datetime.now(UTC))]:
             findings["token"] = Finding(Answer.UNKNOWN, "; ".join(warnings))
     findings.update(_check_schemas(runner.schemas, report) if runner.schemas else ())
@@ -321,7 +321,7 @@ def _check_attached_policies(runner: PipelineRunner, report: Report) -> Iterator
             states[workload.key] = (workload.previous_state or workload.state, workload.state)
     if not states:
         return
-    source = runner._read_source_after(report.output_commit, report.source_commit)
+    source = runner.read_source_after(report.output_commit, report.source_commit)
     written = ReferenceIndex(read_source_objects(source))
     branch = f"refs/heads/{runner.pipeline.output.branch}"
     refs = runner.output.refs(branch)

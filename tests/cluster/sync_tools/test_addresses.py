@@ -37,7 +37,11 @@ def test_first_service_outlives_its_graph(environment):
     stage.change("engine:1", "engine:2")
     stage.until("Stable")
 
-    environment.until(lambda: "ownerReferences" not in stage.live("Service", "chat-frontend")["metadata"])
+    def is_released():
+        stage.once()  # The garbage collector may have acted only after the last pass.
+        return "ownerReferences" not in stage.live("Service", "chat-frontend")["metadata"]
+
+    environment.until(is_released)
     callers.tick()
     assert (callers.selected, stage.live(GRAPH, "chat")["code"]) == ({"2": 1}, 404)
     assert stage.typed("adopt").code == 0

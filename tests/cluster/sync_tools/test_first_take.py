@@ -13,7 +13,7 @@ from tests.cli.shell import run
 from tests.servers.sync_tools.objects import reference, schemaless_crd, with_metadata
 from tests.setup.manifests import deployment, service
 
-pytestmark = [pytest.mark.real, pytest.mark.slow]
+pytestmark = [pytest.mark.real, pytest.mark.slow, pytest.mark.derived]
 
 
 @pytest.fixture(autouse=True)

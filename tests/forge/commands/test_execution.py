@@ -79,7 +79,7 @@ def test_an_edited_comment_on_a_merged_gate_counts_until_a_newer_attempt(asked):
 def is_read(team, number):
     (request,) = [pull for pull in team.requests(None) if pull.number == number]
     with team.open() as pipeline:
-        return pipeline._forge_cache.is_up_to_date(request)
+        return pipeline.forge_cache.is_up_to_date(request)
 
 
 @ON_GITEA
