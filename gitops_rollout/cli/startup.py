@@ -11,10 +11,11 @@ _SERVERS = ("run", "router")
 
 def begin_startup(arguments: Sequence[str]) -> None:
     """Pause the garbage collector until `end_startup`, and from Python 3.15 on, import on first use."""
-    # Imports and specs create many objects but few cycles. Freezing at exit skips the final collection.
     gc.disable()
-    gc.set_threshold(max(20_000, gc.get_threshold()[0]))
-    atexit.register(gc.freeze)
+    # Most objects are in no cycle, so young ones are collected less often than by default. A parsed source
+    # is in one, so old objects are collected more often.
+    gc.set_threshold(10_000, 2, 2)
+    atexit.register(gc.freeze)  # skips the final collection
     is_server = bool(arguments) and arguments[0] in _SERVERS
     if sys.version_info >= (3, 15) and not is_server:
         sys.set_lazy_imports_filter(lambda importer, *_: str(importer).startswith("gitops_rollout."))

@@ -92,6 +92,8 @@ def test_validate_does_not_import_the_reconciler(tmp_path: Path) -> None:
     (tmp_path / "chat.yaml").write_text(serving())
     modules = imported_modules("validate", tmp_path / "chat.yaml")
     planning = {
+        "gitops_rollout.cluster.observe.observer",
+        "gitops_rollout.planner.plan",
         "gitops_rollout.reconcile.reconciler",
         "gitops_rollout.reconcile.report.pass_report",
         "gitops_rollout.service.pipeline.runner",

@@ -12,7 +12,6 @@ from enum import StrEnum
 from math import inf, isfinite
 from typing import Annotated, Literal
 
-import promql_parser
 from pydantic import (
     AfterValidator,
     BeforeValidator,
@@ -103,13 +102,7 @@ def check_query(query: str) -> str:
         raise ValueError(f"unknown placeholder {{{unknown[:40]}}}; the placeholders are {known}")
     # The sample names contain a space, which becomes an escape sequence. That parses only inside quotes, so
     # an unquoted placeholder is rejected.
-    parsed = _parse_promql(fill_placeholders(query, QuerySubject("a b", "a b", "a b"), 300))
-    while isinstance(parsed, promql_parser.ParenExpr):
-        parsed = parsed.expr
-    if isinstance(parsed, _NON_NUMERIC):
-        raise ValueError(
-            "the query returns a string or a range; write one that returns numbers, such as sum(rate(…))"
-        )
+    _check_promql(fill_placeholders(query, QuerySubject("a b", "a b", "a b"), 300))
     return query
 
 
@@ -362,19 +355,25 @@ def describe_limits(check: Check) -> str:
     return " and ".join(parts)
 
 
-_NON_NUMERIC = (promql_parser.StringLiteral, promql_parser.MatrixSelector, promql_parser.SubqueryExpr)
+def _check_promql(query: str) -> None:
+    """Raise ValueError unless the query is valid, and returns numbers."""
+    import promql_parser as promql  # noqa: PLC0415  # large, and only custom queries need it
 
-
-def _parse_promql(query: str) -> promql_parser.Expr:
     try:
-        return promql_parser.parse(query)
+        parsed = promql.parse(query)
     except BaseException as error:
         # The parser panics on some numbers (`offset 1e400`), and its panic class cannot be imported.
         if not isinstance(error, ValueError | OverflowError) and type(error).__name__ != "PanicException":
             raise
         fault = " ".join(str(error).split())
-    quotes = "; put namespace, workload and revision in quotes" if "'\\" in fault else ""
-    raise ValueError(f"the query is not valid PromQL: {fault}"[: 200 - len(quotes)] + quotes)
+        quotes = "; put namespace, workload and revision in quotes" if "'\\" in fault else ""
+        raise ValueError(f"the query is not valid PromQL: {fault}"[: 200 - len(quotes)] + quotes) from None
+    while isinstance(parsed, promql.ParenExpr):
+        parsed = parsed.expr
+    if isinstance(parsed, promql.StringLiteral | promql.MatrixSelector | promql.SubqueryExpr):
+        raise ValueError(
+            "the query returns a string or a range; write one that returns numbers, such as sum(rate(…))"
+        )
 
 
 def fill_placeholders(query: str, subject: QuerySubject, window_seconds: int) -> str:

@@ -1,14 +1,17 @@
 """Verify the certificate of a model server, which may come from a private authority."""
 
-import ssl
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.errors import CredentialsRefused
+
+if TYPE_CHECKING:
+    from ssl import SSLContext
 
 
 @dataclass(frozen=True, slots=True)
 class Tls:
-    context: ssl.SSLContext
+    context: SSLContext
     server_name: str | None = None
     """The name in the server's certificate, if it is not that of the URL."""
 

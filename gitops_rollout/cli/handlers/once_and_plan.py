@@ -104,9 +104,9 @@ def plan(where: SelectedPipeline, form: OutputFormat, *, explain_policy: bool, v
     with open_for_reading(where) as runner, console.spinner("Planning the next pass"):
         report = complete_commands(runner.preview(datetime.now(UTC)), where.cli_options)
         underived = list_underived(report.workloads)
-        policies = runner.derive_policies(None if explain_policy else underived)
-    report = replace(report, warnings=(*report.warnings, *describe_new_defaults(underived, policies)))
-    explained = policies if explain_policy else {}
+        explained = dict(runner.derive_policies()) if explain_policy else {}
+        notices = [*describe_new_defaults(underived, explained.items() or runner.derive_policies(underived))]
+    report = replace(report, warnings=(*report.warnings, *notices))
     origins = {key: () if merged.problems else merged.origins for key, merged in explained.items()}
     formatter = where.formatter(Tense.WOULD)
     if form is OutputFormat.JSON:

@@ -98,6 +98,7 @@ def _connect(location: Path, *, durable: bool) -> sqlite3.Connection:
     """Open a database and create its table. The connection is closed if the file is not usable."""
     database = sqlite3.connect(location)
     try:
+        database.execute("PRAGMA cache_size = -256")  # in KiB; the operating system caches the file too
         if not durable:
             database.execute("PRAGMA synchronous = OFF")
         database.execute("CREATE TABLE IF NOT EXISTS kept (key TEXT PRIMARY KEY, value BLOB, sum INT)")

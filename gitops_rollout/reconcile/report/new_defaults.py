@@ -24,12 +24,14 @@ def list_underived(reports: Iterable[WorkloadReport]) -> dict[WorkloadKey, State
 
 
 def describe_new_defaults(
-    states: Mapping[WorkloadKey, State], policies: Mapping[WorkloadKey, MergedPolicy]
+    states: Mapping[WorkloadKey, State], policies: Iterable[tuple[WorkloadKey, MergedPolicy]]
 ) -> Iterator[Problem]:
     """Yield one notice for all workloads with the same changes."""
     keys_by_changes: dict[str, list[WorkloadKey]] = {}
-    for key in sorted(states.keys() & policies.keys()):
-        if changes := "; ".join(_list_changes(states[key].accepted.parsed_policy, policies[key])):
+    for key, merged in policies:
+        if key in states and (
+            changes := "; ".join(_list_changes(states[key].accepted.parsed_policy, merged))
+        ):
             keys_by_changes.setdefault(changes, []).append(key)
     for changes, keys in keys_by_changes.items():
         names = first_few([*map(workload_ref, keys)])

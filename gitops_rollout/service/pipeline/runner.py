@@ -526,15 +526,17 @@ class PipelineRunner(OutageWatcher):
         report = live.with_sync_status(report)
         return report if count_at is None else live.with_replica_counts(report, count_at)
 
-    def derive_policies(self, keys: Collection[WorkloadKey] | None = None) -> dict[WorkloadKey, MergedPolicy]:
-        """Return the policy for the next revision of these workloads, or of all."""
+    def derive_policies(
+        self, keys: Collection[WorkloadKey] | None = None
+    ) -> Iterator[tuple[WorkloadKey, MergedPolicy]]:
+        """Yield the policy for the next revision of these workloads, or of all, in the order of the keys."""
         refs = self.source.refs(self._source_ref) if keys is None or keys else {}
         self.source.fetch(refs)
         if not refs:
-            return {}
+            return
         source = self.reader.read(refs[self._source_ref])
-        wanted = sorted(source.specs.keys() if keys is None else source.specs.keys() & keys)
-        return {key: source.policy(key, self.pipeline.default_policy) for key in wanted}
+        for key in sorted(source.specs.keys() if keys is None else source.specs.keys() & keys):
+            yield key, source.policy(key, self.pipeline.default_policy)
 
     def probe(self, report: Report) -> Report:
         """Add the failures that read-only checks of the forge and the cluster find to a previewed report."""

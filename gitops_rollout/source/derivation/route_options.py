@@ -1,8 +1,9 @@
 """List the routes that a workload's policy may have, best first."""
 
 import copy
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from itertools import chain
 
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES
 from gitops_rollout.api.json_values import Object, mapping, sequence, text
@@ -39,8 +40,7 @@ def list_routes(subject: Subject) -> list[Route]:
         return []
     finder, spec = build_finder(subject), subject.spec
     groups = [finder.find_existing(spec), find_service_routes(finder, spec)]
-    used = (route for group in groups for route in group if _is_in_use(subject, route))
-    if route := next(used, None):
+    if route := _find_in_use(subject, chain(*groups)):
         # The settings that only a cluster shows must not get lost in a pass that has not read it.
         settings = mapping(subject.earlier_fields.get("gateway"))
         kept = {"implementation": settings["implementation"]} if "implementation" in settings else {}
@@ -48,12 +48,13 @@ def list_routes(subject: Subject) -> list[Route]:
     return [_choose(subject, group) for group in groups if group]
 
 
-def _is_in_use(subject: Subject, route: Route) -> bool:
+def _find_in_use(subject: Subject, routes: Iterable[Route]) -> Route | None:
     """A route that is in use stays, even if the source has gained another since."""
-    accepted = subject.accepted_route
-    if accepted is None or route.is_service != bool(accepted.services):
-        return False
-    return _list_names(route) == {*(accepted.services or (each.replaces for each in accepted.routes))}
+    if (accepted := subject.accepted_route) is None:
+        return None
+    names = {*(accepted.services or (each.replaces for each in accepted.routes))}
+    same_kind = (route for route in routes if route.is_service == bool(accepted.services))
+    return next((route for route in same_kind if _list_names(route) == names), None)
 
 
 def _choose(subject: Subject, routes: list[Route]) -> Route:
@@ -84,7 +85,7 @@ def _complete_settings(subject: Subject, routing: RouteFields) -> Iterator[Route
         return
     if not (routes := build_finder(subject).find_existing(subject.spec)):
         return
-    found = next((route for route in routes if _is_in_use(subject, route)), None) or _choose(subject, routes)
+    found = _find_in_use(subject, routes) or _choose(subject, routes)
     name = found.fields["route"]
     named = read_route_fields(copy.replace(written, route=name))
     for route in _complete_written(subject, named or routing):

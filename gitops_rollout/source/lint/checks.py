@@ -7,19 +7,22 @@ acts only on a failure, and shows any other metric result to the reviewer.
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
+from math import inf
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, find_metric_source
-from gitops_rollout.api.metrics.presets import Preset
+from gitops_rollout.api.metrics.presets import MEASURES, Preset
 from gitops_rollout.api.policy.checks import Check, OnFailure, needs_stable
 from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicySpec, Proof, Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.planner.state.metric_subjects import subject_of_spec, why_unusable
 from gitops_rollout.planner.strategies.traits import strategy_traits
-from gitops_rollout.source.lint.queries import why_cannot_fail
 from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.workloads.routes.kthena.selection import needs_prefill_partner
 
+_IMPLAUSIBLE_SECONDS = {"ttft": 200, "itl": 10}
+"""A latency limit of at least this many seconds was probably meant in milliseconds."""
 _INEFFECTIVE = "CHECK_INEFFECTIVE"
 _NEEDLESS_MANUAL_PROOF = (
     "a crashing revision is not rolled back under Manual proof, and the metric checks have no Prometheus; "
@@ -55,7 +58,7 @@ def document_warnings(fields: PolicySpec) -> Iterator[Problem]:
     }
     for path, checks in lists.items():
         for index, check in enumerate(checks):
-            for reason in why_cannot_fail(check):
+            for reason in _why_cannot_fail(check):
                 yield _warn(f"{path}[{index}]", check, reason, "CHECK_CANNOT_FAIL")
     if all(step.is_written("checks") and not step.checks for step in steps):
         for index, check in enumerate(fields.default_checks):
@@ -185,3 +188,22 @@ def _probe_reasons(forecast: StepForecast, earlier: Sequence[Step], context: Lin
 
 def _warn(path: str, check: Check, reason: str, code: str = _INEFFECTIVE) -> Problem:
     return Problem(path=path, code=code, message=f"check {check.name}: {reason}")
+
+
+@lru_cache(maxsize=256)
+def _why_cannot_fail(check: Check) -> tuple[str, ...]:
+    """List the reasons why a check cannot catch a bad candidate, each with its remedy."""
+    if check.query is None:
+        return tuple(_preset_reasons(check))
+    from gitops_rollout.source.lint.queries import find_query_faults  # noqa: PLC0415  # loads a large parser
+
+    return tuple(find_query_faults(check, check.query))
+
+
+def _preset_reasons(check: Check) -> Iterator[str]:
+    if check.preset is None:
+        return
+    if check.maximum is None and check.max_ratio is None:
+        yield f"it sets no upper limit on the {MEASURES[check.preset].description}; write max or maxRatio"
+    if check.maximum is not None and check.maximum >= _IMPLAUSIBLE_SECONDS.get(check.preset, inf):
+        yield f"its limit is {check.maximum:g} seconds; for milliseconds write max: {check.maximum:g}ms"

@@ -1,41 +1,22 @@
-"""Find checks that would pass whatever the new revision (the candidate) does, from their PromQL and limits.
+"""Find custom queries that would pass whatever the new revision (the candidate) does.
 
 These rules look only at the check, and need no workload.
 """
 
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import lru_cache
 from math import inf
 
 import promql_parser as promql
 
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.metrics.presets import MEASURES
 from gitops_rollout.api.policy.checks import Check, fill_placeholders
 
 _UNBOUNDED = (-inf, inf)
 _NEVER_NEGATIVE = ("rate", "irate", "increase", "abs", "changes", "resets", "count_over_time")
-_IMPLAUSIBLE_SECONDS = {"ttft": 200, "itl": 10}
-"""A latency limit of at least this many seconds was probably meant in milliseconds."""
 
 
-@lru_cache(maxsize=256)
-def why_cannot_fail(check: Check) -> tuple[str, ...]:
-    """List the reasons why a check cannot catch a bad candidate, each with its remedy."""
-    return tuple(_query_reasons(check, check.query) if check.query is not None else _preset_reasons(check))
-
-
-def _preset_reasons(check: Check) -> Iterator[str]:
-    if check.preset is None:
-        return
-    if check.maximum is None and check.max_ratio is None:
-        yield f"it sets no upper limit on the {MEASURES[check.preset].description}; write max or maxRatio"
-    if check.maximum is not None and check.maximum >= _IMPLAUSIBLE_SECONDS.get(check.preset, inf):
-        yield f"its limit is {check.maximum:g} seconds; for milliseconds write max: {check.maximum:g}ms"
-
-
-def _query_reasons(check: Check, query: str) -> Iterator[str]:
+def find_query_faults(check: Check, query: str) -> Iterator[str]:
     # If the query renders the same for stable and for the candidate, it does not tell them apart.
     stable_subject = QuerySubject("namespace", "workload", "stable")
     rendered = fill_placeholders(
