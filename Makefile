@@ -149,9 +149,11 @@ test-oldest: $(INSTALLED)
 RUN_ISOLATED = tests/e2e/isolated $(BIN)/pytest $(if $(SHARD),--shard=$(SHARD))
 
 test-upstream: programs prometheus dynamo
-	$(RUN_ISOLATED) tests/upstream
-	$(RUN_ISOLATED) tests/cluster/sync_tools tests/abort/outage tests/manual/test_production*.py -k "real-flux or real-argocd"
-	@$(BIN)/python -m tests.upstream.missing
+	@status=0; \
+	$(RUN_ISOLATED) tests/upstream || status=1; \
+	$(RUN_ISOLATED) tests/cluster/sync_tools tests/abort/outage tests/manual/test_production*.py \
+		-k "real-flux or real-argocd" || status=1; \
+	$(BIN)/python -m tests.upstream.missing && exit $$status
 
 test-differential: programs
 	tests/e2e/isolated $(BIN)/pytest -m "slow or real" $(if $(filter 1,$(RECORD)),--update-golden) tests/source/differential

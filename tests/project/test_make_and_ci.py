@@ -13,7 +13,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from tests.project.checkout import ROOT
-from tests.upstream.missing import VARIABLES, describe_missing
+from tests.upstream.missing import VARIABLES
 
 PINS = dict(line.split("==") for line in (ROOT / ".ci/constraints.txt").read_text().split())
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
@@ -92,12 +92,19 @@ def test_ci_runs_the_readme_s_tests_the_wheel_and_the_list_with_or_without_outsi
 
 def test_a_release_is_tested_with_real_controllers_and_names_the_missing_ones():
     commands = run(ROOT, "make", "--dry-run", "test-release").stdout
-    assert re.search(r"pytest +tests/upstream\n.*real-flux.*\n.*tests.upstream.missing", commands)
-    environment = {name: "set" for names in VARIABLES.values() for name in names.split()}
-    assert [*describe_missing(environment)] == []
-    assert [*describe_missing(environment | {"GROVE_SOURCE": ""})] == [
-        "Not tested with Grove: set GROVE_SOURCE."
-    ]
+    assert re.search(r"(?s)pytest +tests/upstream .*real-flux.*tests.upstream.missing", commands)
+
+    def report(**unset):
+        environment = {name: "set" for names in VARIABLES.values() for name in names.split()} | unset
+        command = [sys.executable, "-m", "tests.upstream.missing"]
+        result = subprocess.run(
+            command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False
+        )
+        return result.returncode, result.stdout.strip()
+
+    assert report() == (0, "No program was missing.")
+    assert report(GROVE_SOURCE="") == (0, "Not tested with Grove: set GROVE_SOURCE.")
+    assert report(ARGOCD_CRDS="") == (1, "Not tested with Argo CD: set ARGOCD_CRDS.")
 
 
 def test_the_trial_takes_its_context_only_from_the_command_line():

@@ -1,6 +1,7 @@
 """Name the real programs whose tests `make test-upstream` skips for lack of a variable."""
 
 import os
+import sys
 
 VARIABLES = {
     "Kthena": "KTHENA_CONTROLLER KTHENA_ROUTER KTHENA_CHART KTHENA_VERSION",
@@ -16,13 +17,20 @@ VARIABLES = {
     "Flux's helm-controller": "FLUX_HELM_CONTROLLER FLUX_HELM_CRDS",
     "Argo CD": "ARGOCD_BINARY ARGOCD_REDIS ARGOCD_CRDS ARGOCD_VERIFY_SCRIPT",
 }
+REQUIRED = ("Kthena", "Flux", "Argo CD")
 
 
-def describe_missing(environment):
-    for program, names in VARIABLES.items():
-        if unset := [name for name in names.split() if not environment.get(name)]:
-            yield f"Not tested with {program}: set {', '.join(unset)}."
+def find_missing(environment):
+    unset = {
+        program: [name for name in names.split() if not environment.get(name)]
+        for program, names in VARIABLES.items()
+    }
+    return {program: names for program, names in unset.items() if names}
 
 
 if __name__ == "__main__":
-    print("\n".join(describe_missing(os.environ)) or "No program was missing.")
+    missing = find_missing(os.environ)
+    lines = [f"Not tested with {program}: set {', '.join(names)}." for program, names in missing.items()]
+    print("\n".join(lines) or "No program was missing.")
+    if required := [program for program in REQUIRED if program in missing]:
+        sys.exit(f"A release must be tested with {', '.join(required)}.")
