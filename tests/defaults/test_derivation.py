@@ -115,3 +115,12 @@ def test_written_fields_win():
 def test_only_an_autoscaler_takes_the_count(kind, is_scaled):
     fields = derive(kind, others(kind, "none", *[autoscaler(kind)] * is_scaled)).derivation.fields
     assert fields.get("replicasFrom") == ("Cluster" if is_scaled else None)
+
+
+@pytest.mark.parametrize(
+    ("written", "strategy", "route"),
+    [({}, Strategy.PARALLEL, "ModelRoute/chat"), ({"strategy": "InPlace"}, None, None)],
+)
+def test_no_weight_is_derived_for_groups_that_a_scale_down_removes(written, strategy, route):
+    merged = derive(SERVING, others(SERVING, "ModelRoute", autoscaler(SERVING), **written))
+    assert (merged.policy.strategy, merged.derivation.fields.get("route")) == (strategy, route)

@@ -118,7 +118,7 @@ def _may_take_over(subject: Subject, strategy: Strategy | None, route: Route) ->
     if kind.guarantees(subject.spec.controls).single_step_reason:
         return False
     if subject.is_autoscaled:
-        return min((autoscaler.minimum for autoscaler in subject.autoscalers), default=0) > 1
+        return False  # a scale-down removes the updated groups first, while they still have their weight
     return min(kind.counts(subject.spec.controls).values(), default=0) > 1
 
 
