@@ -11,7 +11,6 @@ spec:
   gateway:
     parentRefs: [{name: edge, namespace: gateways}]
     matches: [{path: {type: PathPrefix, value: /v1}}]
-    component: server
     backend: Service
     timeouts: {request: 1h}
   steps:

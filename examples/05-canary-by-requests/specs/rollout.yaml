@@ -13,7 +13,6 @@ spec:
   route: chat
   gateway:
     canaryHeader: {name: x-chat-canary, value: "true"}
-    component: server
     endpointPicker: {template: chat-picker}
     implementation: istio
   adopt:

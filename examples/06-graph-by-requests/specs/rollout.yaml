@@ -18,7 +18,6 @@ spec:
     hostnames: [assist.example.com]
     matches: [{path: {type: PathPrefix, value: /v1}}]
     canaryHeader: {name: x-assist-canary, value: "true"}
-    component: Frontend
     backend: Service
     targetPort: 8000
     implementation: istio

@@ -25,7 +25,6 @@ spec:
     parentRefs: [{name: inference-gateway, namespace: gateways}]
     hostnames: [chat.example.com]
     matches: [{path: {type: PathPrefix, value: /v1}}]
-    component: Frontend
     backend: Service
     targetPort: 8000
     implementation: traefik
