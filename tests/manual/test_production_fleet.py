@@ -251,7 +251,7 @@ def shorten_rollouts(guide):
             for name in ("workload", "strategy", "route", "renames")
             if name in policy["spec"]
         }
-        policy["spec"] = kept | {"steps": ["100%"], "timeouts": {"drain": "5s"}}
+        policy["spec"] = kept | {"steps": ["100%"], "checks": [], "soak": "0s", "timeouts": {"drain": "5s"}}
         file.write_text(yaml.safe_dump(policy))
     guide.shell(
         "sed -i 's/^interval: .*/interval: 5s/' gitops-rollout.yaml; git commit -qam 'Review the policies'"
