@@ -1,4 +1,4 @@
-"""The production page with `--approve-once`, and a team's ordinary mistakes, under constant requests.
+"""The production page, and a team's ordinary mistakes, under constant requests.
 
 Kthena, its router, the API server, Gitea and Prometheus are real, and so is Flux in the case `real-flux`. The
 kubelet and the engines are stand-ins, and the engines' metrics follow the test's fast clock.
@@ -29,9 +29,17 @@ from tests.upstream.kubelet import Kubelet, running
 from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
 __all__ = ["guide"]
+pytestmark = pytest.mark.derived
 THIRD = "0.10.3"
 IMAGE = "vllm/vllm-openai:"
 POLICY = "models/chat-rollout.yaml"
+PARALLEL = """apiVersion: gitops-rollout.io/v1alpha1
+kind: RevisionRollout
+metadata: {name: chat, namespace: serving}
+spec:
+  workload: ModelServing/chat
+  strategy: Parallel
+"""
 NOTES = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: notes, namespace: serving"
 
 
@@ -104,7 +112,6 @@ def production(request, tmp_path):
         kubelet = stack.enter_context(running(Kubelet(server, NAMESPACE, engines)))
         session.stand_in("docker")
         session.replace("http://prometheus.monitoring:9090", metrics_url)
-        session.replace("--commit", "--approve-once --commit")
         controllers = SimpleNamespace(reconcile=RealController(server, NAMESPACE, kubelet).tick)
         opened = KthenaProduction(session, gitea, tool, controllers, metrics_url)
         opened.engines = SimpleNamespace(answering=nullcontext)  # the kubelet runs them
@@ -131,6 +138,7 @@ def test_ordinary_mistakes_fail_no_request_and_start_no_unapproved_pod(productio
             guide.step()
         production.run_until("Stable")
 
+        production.push({POLICY: PARALLEL})
         production.push(workload(NEW) | {"models/values.yaml": "replicaCount: 2\nimage: {tag: latest}\n"})
         production.advance(lambda state: state.published.weight)
         assert production.started() == {OLD: 4, NEW: 1}
@@ -150,25 +158,24 @@ def test_ordinary_mistakes_fail_no_request_and_start_no_unapproved_pod(productio
 
 
 def suspend_beside_a_broken_file(production):
-    policy = (production.guide.folder / POLICY).read_text()
     pods = production.pods()
-    production.push({"models/notes.yaml": NOTES, POLICY: f"{policy}  suspend: true\n"})
+    production.push({"models/notes.yaml": NOTES, POLICY: f"{PARALLEL}  suspend: true\n"})
     assert status_of(production.run(6)).reason == "Suspended"
     production.push(
-        {POLICY: policy, "models/chat.yaml": workload(OLD)["models/chat.yaml"] + "  replica: 4\n"}
+        {POLICY: PARALLEL, "models/chat.yaml": workload(OLD)["models/chat.yaml"] + "  replica: 4\n"}
     )
     assert status_of(production.run(2)).reason == "Suspended"
     assert production.pods() == pods
     production.push(workload(NEW))
 
     weight = production.run(1).state.published.weight
-    production.push({POLICY: f"{policy}  suspended: true\n"})
+    production.push({POLICY: f"{PARALLEL}  suspended: true\n"})
     chat = production.run(6)
     assert (chat.state.published.weight, chat.hold.kind) == (weight, "PolicyUnreadable")
     assert workload_metrics_of("production", chat).blocked
     comments = production.gitea.ask(MEL, "GET", f"/repos/{production.repository}/issues/comments")
     assert any("**Held:**" in comment["body"] and POLICY in comment["body"] for comment in comments), comments
-    production.push({POLICY: policy})
+    production.push({POLICY: PARALLEL})
 
 
 def commit_in_the_last_step(production):
