@@ -171,6 +171,7 @@ def apply_export(stage, folder):
         assert applied.status == 200, applied.message
 
 
+@pytest.mark.derived
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_adopted_llama_cpp_loses_no_request(cluster, tmp_path):

@@ -26,6 +26,7 @@ from tests.upstream.kthena import RealController
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.pod_process import path_from, require_isolation
 from tests.upstream.pools.installation import NAMESPACE, ModelServings, kubectl, serve_gateway
+from tests.written_policies import write_out
 
 MODELS = ("chat", "embed")
 # The canary rule of chat has as many headers as the rule of embed.
@@ -122,14 +123,15 @@ def serving(request, tmp_path, monkeypatch):
 
 
 def propose_policies(team, kubeconfig, monkeypatch):
-    """Yield the policies that `init` writes, with a header step and without the checks."""
+    """Yield the policies that `init` derives, with a header step and without the checks."""
     checkout = team.folder / "init"
     gitrepo.git(team.folder, "clone", "--quiet", str(team.source), str(checkout))
     monkeypatch.chdir(checkout)
-    result = run("init", "--kubeconfig", kubeconfig, "--context", "test")
-    assert "AgentgatewayPolicy serving/keys" in " ".join(result.out.split()), result.out + result.err
+    result = run("init", "--kubeconfig", kubeconfig, "--context", "test", "-o", "json")
+    assert "AgentgatewayPolicy serving/keys" in result.out, result.out + result.err
+    workloads = {workload["name"]: workload for workload in result.json["proposal"]["workloads"]}
     for name in MODELS:
-        policy = yaml.safe_load((checkout / "specs" / f"{name}-rollout.yaml").read_text())
+        policy = yaml.safe_load(write_out(workloads[name], gate="Merge"))
         spec = {key: value for key, value in policy["spec"].items() if key not in ("checks", "proof", "soak")}
         yield {**policy, "spec": {**spec, "steps": rollout(name)["spec"]["steps"]}}
 

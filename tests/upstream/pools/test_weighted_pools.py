@@ -30,6 +30,7 @@ from tests.upstream.pools.installation import (
     render_chart,
     serve_gateway,
 )
+from tests.written_policies import write_out
 
 WORKLOAD = (MODEL_SERVING % (4, "ServingGroupRollingUpdate", 1)).replace(
     "entryTemplate:\n", "entryTemplate:\n        metadata: {labels: {app: chat}}\n"
@@ -158,14 +159,14 @@ def serving(tmp_path, monkeypatch):
 
 
 def propose_policy(team, kubeconfig, monkeypatch):
-    """Return the policy that `init` writes, with a header step and without the checks."""
+    """Return the policy that `init` derives, with a header step and without the checks."""
     checkout = team.folder / "init"
     gitrepo.git(team.folder, "clone", "--quiet", str(team.source), str(checkout))
     monkeypatch.chdir(checkout)
-    result = run("init", "--kubeconfig", kubeconfig, "--context", "test")
+    result = run("init", "--kubeconfig", kubeconfig, "--context", "test", "-o", "json")
     assert result.code == 0, result.out + result.err
-    (written,) = [file for file in checkout.rglob("*.yaml") if "kind: RevisionRollout" in file.read_text()]
-    policy = yaml.safe_load(written.read_text())
+    (workload,) = result.json["proposal"]["workloads"]
+    policy = yaml.safe_load(write_out(workload, gate="Merge"))
     spec = {name: value for name, value in policy["spec"].items() if name not in ("checks", "proof", "soak")}
     return yaml.safe_dump({**policy, "spec": {**spec, "steps": STEPS}})
 

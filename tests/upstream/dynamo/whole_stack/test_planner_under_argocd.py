@@ -55,6 +55,7 @@ def stack(request, tmp_path_factory):
         yield started
 
 
+@pytest.mark.derived
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @follows("start/production.md", *SET_UP)
