@@ -165,7 +165,7 @@ def _find_open_gate(delivery: Delivery, runner: PipelineRunner, seen: SeenGate) 
     # A gate is due, but it has no branch that can be merged now.
     if not workload.gate_branch:
         raise Refused(f"{name}: the next pass replaces its gate: gitops-rollout once")
-    seen.check(name, gate.revision, gate.step)
+    seen.check(name, gate.approved_revision, gate.step)
     return (
         runner.gate_groups.group_containing(workload.key)
         if delivery.together

@@ -35,6 +35,8 @@ class WatchedRollout:
     branch: str
     is_merged: bool
     pipeline: str
+    attaches: bool = False
+    """Whether the gate is `attach`, which starts the rollout that takes a derived route over."""
     tree: str = ""
     """The workload's folder when `text` was derived."""
     obstacle: str = ""

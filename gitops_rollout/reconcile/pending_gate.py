@@ -117,7 +117,7 @@ class PendingGate:
     def describe(self, kind: Kind, rendered: RenderedPlan, gate: Gate, wait_reason: str) -> str:
         """Build the gate's description, which explains the effect of merging it."""
         history, strategy_kind = rendered.plan.pruned_history, kind.under(rendered.state.strategy)
-        requested = as_requested(rendered.state, history[gate.revision])
+        requested = as_requested(rendered.state, history[gate.approved_revision])
         authorship = self._describe_authorship(requested.commit)
         revision = describe_revision(requested)
         target = command_target(rendered.key, self.pipeline_label)
@@ -139,9 +139,11 @@ class PendingGate:
             context = replace(context, rollback_cause=self._rollback_cause(self.lineage, rendered.state))
         elif self.lineage is not None:
             context = replace(context, policy_weakenings=self.lineage.weakenings(rendered.state))
-        if self.lineage is not None and gate.revision == rendered.state.offered:
+        if self.lineage is not None and gate.approved_revision == rendered.state.offered:
             attempts = read_attempts(self.lineage, rendered.state.stable)
-            setbacks = (past for past in attempts if past.revision == gate.revision and past.rejection)
+            setbacks = (
+                past for past in attempts if past.revision == gate.approved_revision and past.rejection
+            )
             context = replace(context, setbacks=tuple(setbacks))
         external = external_checks(rendered.state, gate, rendered.plan.unproven)
         context = replace(

@@ -101,3 +101,17 @@ def test_plan_lists_the_defaults_of_the_next_revision(team):
     result = team("plan")
     assert "from the next revision on, steps: canary: 25%, half: 50%, all: 100%" in result.out + result.err
     assert "next revision" not in team("once").err
+
+
+def test_take_over_is_approved_by_the_name_of_the_revision_that_it_starts(team):
+    text = others(SERVING, "HTTPRoute", strategy="Parallel")
+    offer(team, SERVING, text)
+    (seen,) = team("status", "chat", "-o", "json").json["workloads"]
+    assert (seen["gate"]["step"], seen["gate"]["revision"]) == ("attach", seen["offered"])
+    assert f"--revision {seen['offered']} --step attach" in seen["waiting"]["command"]
+
+    team.commit({"chat.yaml": dump(workload(SERVING, "c"))})
+    team.settle()
+    assert team("gate", "approve", "chat", "--revision", seen["gate"]["revision"]).code == 1
+    (newer,) = team("status", "chat", "-o", "json").json["workloads"]
+    assert team("gate", "approve", "chat", "--revision", newer["offered"]).code == 0

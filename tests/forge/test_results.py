@@ -8,12 +8,14 @@ from gitops_rollout.forge.results import wording
 from gitops_rollout.forge.results.publisher import ResultComments
 from gitops_rollout.forge.results.wording import place_lines
 from tests import gitrepo
+from tests.defaults.manifests import others, workload
 from tests.forge.support.commit_statuses import set_status
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.fakes.http_server import ApiResponse
 from tests.forge.support.team import create_team, results
 from tests.forge.support.testbed import MEL
 from tests.reconcile.support import specs
+from tests.reconcile.support.deployments import dump
 from tests.reconcile.support.world import codes
 
 pytestmark = pytest.mark.slow
@@ -92,6 +94,24 @@ def test_the_source_pull_request_gets_one_comment_for_all_its_workloads(ground, 
             ResultComments, "publish", lambda self, *rest: publish(replace(self, forge=None), *rest)
         )
         assert not team.poll().warnings
+
+
+@ON_GITHUB
+@pytest.mark.derived
+def test_a_take_over_reports_the_rollout_that_it_started(ground, tmp_path):
+    kind = "ModelServing"
+    team = create_team(ground, tmp_path, first=dump(workload(kind, "a")))
+    around = others(kind, "HTTPRoute", strategy="Parallel")
+    team.commit({"specs/chat.yaml": dump(workload(kind, "b")), "specs/others.yaml": around})
+    team.poll()
+    assert "-attach-" in team.request().branch
+    take_over = merge(team)
+    # With a cluster, the service would commit the later gates without a pull request.
+    while not team.poll().workloads[0].state.candidate:
+        team.merge(how="cherry-pick")
+    abort(team)
+    ((number, text),) = results(ground.forge)
+    assert (number, "was aborted" in text) == (take_over, True)
 
 
 @ON_GITHUB

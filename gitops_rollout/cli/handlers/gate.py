@@ -68,7 +68,8 @@ def _show_group(group: GateBranch, gated: Sequence[WorkloadReport], where: Selec
     if where.pipeline.forge is not None:  # its rules may refuse the command
         show_line(f"{lead} the pull request of {group.branch}")
     elif first is not None:
-        command = f"{suggest_approval(first_key, first.revision, first.step)} --together{where.cli_options}"
+        approval = suggest_approval(first_key, first.approved_revision, first.step)
+        command = f"{approval} --together{where.cli_options}"
         show_command(f"{lead} {group.branch} or run", command)
 
 

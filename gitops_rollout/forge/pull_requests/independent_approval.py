@@ -80,7 +80,7 @@ class IndependentApproval:
         return authors
 
     def _changes(self, key: WorkloadKey, open_gate: GateBranch) -> Iterator[SourceChange]:
-        """Yield the source change that a gate approves for one workload, unless it is exempt."""
+        """Yield the source changes that a gate approves for one workload, unless it is exempt."""
         if key.kind not in self.kinds:
             raise Refused(f"the gate names the unknown kind {key.kind}")
         lineage = Lineage(
@@ -96,12 +96,13 @@ class IndependentApproval:
         last_commit = state.accepted.commit
         if state.withdraw is not None:  # the workload is being deleted
             yield SourceChange(lambda source: key in source.specs, last_commit, value_before=True)
-        elif open_gate.metadata.step in _ROUTE_STEPS or open_gate.metadata.step == REPLICAS:
-            yield SourceChange(
-                lambda source: self._route_or_replica_settings(source, key, open_gate.metadata.step),
-                last_commit,
-            )
-        else:
+            return
+        step = open_gate.metadata.step
+        is_setup = step in _ROUTE_STEPS or step == REPLICAS
+        if is_setup:
+            yield SourceChange(lambda source: self._route_or_replica_settings(source, key, step), last_commit)
+        # The merge that takes a route over may approve the offered revision too.
+        if not is_setup or (step == ATTACH and state.offered is not None):
             yield _revision_change(lineage, state, is_versioned=self.pipeline.versions_config_maps)
 
     def _route_or_replica_settings(self, source: Source, key: WorkloadKey, step: str) -> object:

@@ -42,7 +42,7 @@ _MAX_AGE = timedelta(days=1)
 """An older result is not posted, so an upgrade or a lost cache does not revive old pull requests."""
 _MAX_UPDATES = 20
 """The rollouts that one sync reports on. The others follow, so that the next pass is not kept waiting."""
-_NO_ROLLOUT = (ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED)
+_NO_ROLLOUT = (DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +87,7 @@ class ResultComments:
     ) -> Iterator[_Update]:
         """Yield the lines that have changed. This reads only Git, and only the folders that have changed."""
         watched, reports = failures.cache.rollouts, {workload.key: workload for workload in report.workloads}
-        ranked = sorted(watched.values(), key=lambda rollout: (rollout.is_merged, rollout.number))
+        ranked = sorted(watched.values(), key=_rank)
         last_gates = {(rollout.key, rollout.attempt): rollout.number for rollout in ranked}
         for rollout in ranked:
             key, kind = rollout.key, self.kinds.get(rollout.key.kind)
@@ -154,13 +154,20 @@ def _watch_gates(watched: dict[str, WatchedRollout], snapshot: GateSnapshot) -> 
             continue
         is_merged = request.state is PullRequestState.MERGED
         for key, attempt in gate.workload_attempts:
-            rollout = WatchedRollout(key, attempt, request.number, request.branch, is_merged, gate.pipeline)
+            rollout = WatchedRollout(
+                key, attempt, request.number, request.branch, is_merged, gate.pipeline, gate.step == ATTACH
+            )
             listed.add(rollout.name)
             if rollout.name not in watched or watched[rollout.name].is_merged != is_merged:
                 watched[rollout.name] = rollout
     for name in watched.keys() - listed:
         if watched[name].is_final:
             del watched[name]
+
+
+def _rank(rollout: WatchedRollout) -> tuple[bool, int]:
+    """The highest gate of an attempt gets its result. Only the first `attach` can have started it."""
+    return rollout.is_merged, -rollout.number if rollout.attaches else rollout.number
 
 
 def _refer_to(rollout: WatchedRollout, link: str) -> _Update:
@@ -191,7 +198,8 @@ def _describe(
     now: datetime,
 ) -> _Update:
     """Return the rollout with the text that it should have now. With nothing to report, the text stays."""
-    if not attempts:  # such as a gate that follows an abort
+    # Such as a gate that follows an abort, or one that only attaches a route.
+    if not attempts or (rollout.attaches and not attempts[0].last.accepted.is_derived("route")):
         return _Update(replace(rollout, is_final=True))
     attempt = attempts[-1]
     key, state, after = rollout.key, attempt.last, attempt.after

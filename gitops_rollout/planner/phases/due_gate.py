@@ -79,7 +79,8 @@ def _setup_gate(kind: Kind, history: History, state: State) -> Gate | None:
     if gate is not None and state.needs_take_over:
         if state.offered is None or state.is_declined:
             return None
-        return replace(gate, allows={**gate.allows, "policy": state.accepted.policy_digest})
+        allows = {**gate.allows, "policy": state.accepted.policy_digest}
+        return replace(gate, allows=allows, starts=state.offered)
     if gate is None and replica_ownership.is_release_due(kind, state):
         return replica_ownership.replicas_gate(kind, history, state)
     return gate

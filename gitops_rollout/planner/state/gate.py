@@ -92,6 +92,13 @@ class Gate:
     """The replicas of stable that restart too, because the live ordinals have gaps. Not part of `effect`."""
     goal: Thresholds | None = None
     """The step's own partition, if this is a round in place and others follow. Not part of `effect`."""
+    starts: str = ""
+    """The offered revision, if this gate attaches stable's route and its merge approves the rollout too."""
+
+    @property
+    def approved_revision(self) -> str:
+        """Return the revision that a reviewer approves, and names in `--revision`."""
+        return self.starts or self.revision
 
     @property
     def undivided(self) -> Gate:

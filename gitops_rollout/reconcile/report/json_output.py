@@ -183,7 +183,7 @@ def _gate_json(report: WorkloadReport) -> Json:
         return None
     return {
         "step": gate.step,
-        "revision": gate.revision,
+        "revision": gate.approved_revision,
         "effect": gate.effect,
         "allows": gate.allows,
         "branch": report.gate_branch or None,

@@ -529,7 +529,7 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
     if report._is_merge_refused:
         how = "meet the rule in the warning, or exempt the output branch from it"
         return Wait("the forge to allow the merge", "an administrator of the repository", how)
-    approve = f"{suggest_approval(report.key, report.gate.revision, report.gate.step)}{options}"
+    approve = f"{suggest_approval(report.key, report.gate.approved_revision, report.gate.step)}{options}"
     merge = f"merge {report.gate_branch}"
     if report.has_forge or report.pull_request_url:
         approve, merge = "", f"merge {report.pull_request_url or f'the pull request of {report.gate_branch}'}"

@@ -54,10 +54,12 @@ class Team(World):
         self.poll()
 
 
-def create_team(ground: ForgeTestbed, folder: Path, account: Credentials | None = None) -> Team:
+def create_team(
+    ground: ForgeTestbed, folder: Path, account: Credentials | None = None, first: str = ""
+) -> Team:
     """Create a team with chat on `vllm:1` and a three-step policy.
 
-    `account` overrides the service's credentials.
+    `account` overrides the service's credentials, and `first` the manifest.
     """
     make_bare(folder / "source.git")
     created = Team(folder, ground=ground, bare=ground.bare)
@@ -73,7 +75,8 @@ def create_team(ground: ForgeTestbed, folder: Path, account: Credentials | None 
         forge=replace(ground.terms, token=account.password, labels=("gitops-rollout",)),
     )
     created.commit({"specs/policy.yaml": specs.policy()})
-    created.offer("vllm:1")
+    created.commit({"specs/chat.yaml": first or specs.serving("chat", "vllm:1", policy="steps")})
+    created.poll()
     return created
 
 

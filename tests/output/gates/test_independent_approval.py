@@ -19,7 +19,9 @@ from gitops_rollout.output.gates.branches import GateOwner, read_open_gates
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from tests import gitrepo
+from tests.defaults.manifests import others, workload
 from tests.reconcile.support.authors import commit_as, reading_notes
+from tests.reconcile.support.deployments import dump
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World
 
@@ -189,3 +191,15 @@ def test_independent_approval_under_previews_is_refused():
     pipeline = {"source": {"url": "https://github.com/a/b"}, "output": {"url": "https://github.com/a/c"}}
     with pytest.raises(BadSettings, match="move it under forge"):
         read_settings({"pipelines": [pipeline | {"previews": previews}]})
+
+
+@pytest.mark.derived
+def test_a_take_over_that_approves_the_rollout_excludes_its_author(tmp_path):
+    world, kind = World(tmp_path), "ModelServing"
+    commit_as(world, "first", {"specs/chat.yaml": dump(workload(kind, "a"))})
+    commit_as(world, "router", {"specs/others.yaml": others(kind, "HTTPRoute", strategy="Parallel")})
+    world.poll()
+    commit_as(world, "ana", {"specs/chat.yaml": dump(workload(kind, "b"))})
+    world.poll()
+    assert "-attach-" in world.gate()
+    assert missing_approval(world, ReviewApproval("ana", "")) == "ana, router"

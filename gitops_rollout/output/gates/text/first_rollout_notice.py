@@ -4,21 +4,16 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.output.gates.text.context import GateContext
-from gitops_rollout.planner.state.gate import ATTACH, Gate
+from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.traffic import routing
 
 FIRST_ROLLOUT_PREFIX = "- First rollout: "
 
 
-def starts_with_route(gate: Gate) -> bool:
-    """Return whether the gate takes a derived route over, and thereby starts the offered revision."""
-    return gate.step == ATTACH and gate.approves_rest
-
-
 def first_rollout_notices(context: GateContext, gate: Gate) -> Iterator[str]:
     state = context.state
     stable, offered = state.graph(state.stable), state.graph(state.offered)
-    is_first = starts_with_route(gate) or (gate.partition is not None and not state.approvals.once)
+    is_first = gate.starts or (gate.partition is not None and not state.approvals.once)
     if is_first and state.needs_rename and stable is not None and offered is not None:
         strategy = "Recreate" if context.kind.needs_opt_in else "InPlace" if _has_groups(context) else "Whole"
         cost = ". All replicas then stop before the new ones start" if context.kind.needs_opt_in else ""
@@ -27,7 +22,7 @@ def first_rollout_notices(context: GateContext, gate: Gate) -> Iterator[str]:
             f"{context.kind.kind} is named {stable.name}. To keep that name, write `strategy: {strategy}` in "
             f"its policy instead of merging{cost}"
         )
-    if starts_with_route(gate) and (route := routing.wanted_route(state)) is not None:
+    if gate.starts and (route := routing.wanted_route(state)) is not None:
         yield (
             f"{FIRST_ROLLOUT_PREFIX}{_describe_take_over(route)}, so that a revision gets requests only once "
             "it is tested. To avoid that, write `route: []` in its RevisionRollout instead of merging"

@@ -40,7 +40,7 @@ from gitops_rollout.output.gates.text.external_checks_section import (
     external_check_trailers,
     folded_sample_lines,
 )
-from gitops_rollout.output.gates.text.first_rollout_notice import first_rollout_notices, starts_with_route
+from gitops_rollout.output.gates.text.first_rollout_notice import first_rollout_notices
 from gitops_rollout.output.gates.text.member_summary import MemberSummary
 from gitops_rollout.output.gates.text.metric_checks_section import (
     evidence_lines,
@@ -156,9 +156,7 @@ def render_gate_message(
     visible, folded = _split_details(body)
     running = context.state.offered is not None
     may_be_grouped = context.may_be_grouped and not wait_reason
-    if impact is not None and (
-        gate.partition is not None or step_position(context, gate) or starts_with_route(gate)
-    ):
+    if impact is not None and (gate.partition is not None or step_position(context, gate) or gate.starts):
         visible = [*short_diff(impact), *warning_lines(impact), *visible]
         folded += what_changes_section(key, context, impact)
     needs_reading = any(
@@ -183,7 +181,7 @@ def render_gate_message(
         *folded,
         "",
         f"Rollout-Workload: {key.namespace}/{key.kind}/{key.name}",
-        f"Rollout-Revision: {gate.revision}",
+        f"Rollout-Revision: {gate.approved_revision}",
         f"Rollout-Step: {gate.step}",
         f"Rollout-Attempt: {gate.attempt}",
         f"Rollout-Effect: {gate.effect}",
@@ -203,7 +201,7 @@ def _inert_line(line: str) -> str:
 
 
 def _source_commit(context: GateContext, gate: Gate) -> str:
-    revision = context.history[gate.revision]
+    revision = context.history[gate.approved_revision]
     if context.may_be_grouped:
         return grouping_commit(context.state, revision)
     return as_requested(context.state, revision).commit
@@ -230,7 +228,7 @@ def _summarize(
         for index, line in enumerate(body)
         if isinstance(line, ChecklistHeading)
     ]
-    impact = context.impact if gate.partition is not None or starts_with_route(gate) else None
+    impact = context.impact if gate.partition is not None or gate.starts else None
     diff = [*short_diff(impact), *warning_lines(impact)] if impact is not None else []
     evidence = []
     if "Checks" in items and is_checked_by_service(context.state, gate):
@@ -239,7 +237,7 @@ def _summarize(
         evidence.append(f"- On failure: {items['On failure']}")
     return MemberSummary(
         effect=shorten_line(gate_title(name, gate, context).removeprefix(name)),
-        version=shorten_line(version_names(context, gate.revision)[0]),
+        version=shorten_line(version_names(context, gate.approved_revision)[0]),
         pods=_inert_line(items.get("Pods", "")),
         abort_command=abort_command(context) if "To abort" in items else "",
         notices=[*map(_inert_line, _notices(context, gate, ""))],
@@ -314,12 +312,12 @@ def _revision_lines(context: GateContext, gate: Gate) -> Iterator[str]:
     authorship = f", {shorten_line(context.source_description)}" if context.source_description else ""
     roles = {state.candidate: "candidate", state.stable: "stable"}
     yield "Revisions:"
-    for revision in filter(None, dict.fromkeys((state.stable, state.candidate, gate.revision))):
+    for revision in filter(None, dict.fromkeys((state.stable, state.candidate, gate.approved_revision))):
         graph = state.graph(revision)
         runs_as = f", object {graph.name}" if graph else ""
         description = (
             f"{context.revision_description}{runs_as}{authorship}"
-            if revision == gate.revision
+            if revision == gate.approved_revision
             else describe_revision_by_id(context.history, revision) + runs_as
         )
         yield f"- {roles.get(revision, 'new revision')}: {description}"

@@ -21,7 +21,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.output.gates.text import service_route
 from gitops_rollout.output.gates.text.context import GateContext, is_checked_by_service
-from gitops_rollout.output.gates.text.first_rollout_notice import name_taken_route, starts_with_route
+from gitops_rollout.output.gates.text.first_rollout_notice import name_taken_route
 from gitops_rollout.output.gates.text.metric_checks_section import evidence_lines, summarize_metric_checks
 from gitops_rollout.output.gates.text.next_merge import needs_merge
 from gitops_rollout.output.gates.text.outcome import Outcome
@@ -104,7 +104,7 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
         PROMOTE: f"{name} routers: remove stable from their policy",
         DRAINED: f"{name} drained: remove the drained pods",
     }
-    if starts_with_route(gate):
+    if gate.starts:
         offered = version_names(context, context.state.offered or "")
         return fit_title(f"{name}: take its route over, and roll out ", offered)
     if gate.step in titles:
@@ -143,10 +143,9 @@ def summary_items(
     if effect is None:
         return {}
     # After an abort, nothing is left to abort or decline.
-    starts = starts_with_route(gate)
     advances = (
         is_step
-        or starts
+        or gate.starts
         or (gate.step in (COMPLETE, DRAINED) and context.state.phase is not RolloutPhase.ROLLING_BACK)
     )
     on_merge = effect.on_merge
@@ -170,7 +169,7 @@ def summary_items(
         "Pods": pods,
         "Result": outcome.describe() if outcome else "",
         "Checks": "" if is_draft else _describe_checks(context, gate),
-        "On failure": _describe_safeguards(context, gate) if is_step or starts else "",
+        "On failure": _describe_safeguards(context, gate) if is_step or gate.starts else "",
         "Next": f"{_SHRINK_COMES_FIRST}{effect.next}"
         if outcome and outcome.awaits_shrink and effect.next
         else effect.next,
@@ -455,7 +454,7 @@ def _describe_gate_effect(key: WorkloadKey, context: GateContext, gate: Gate) ->
 
 
 def _describe_route_gate(context: GateContext, gate: Gate) -> _GateEffect:
-    if starts_with_route(gate) and (route := routing.wanted_route(context.state)) is not None:
+    if gate.starts and (route := routing.wanted_route(context.state)) is not None:
         return _describe_start(context, name_taken_route(route))
     on_merge = f"the route {gate.allows.get('route')} {_ROUTE_EFFECTS[gate.step].on_merge}"
     return _GateEffect(on_merge, next=_describe_deletion(context, gate) if gate.step == DETACH else "")
