@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-938f4cf3a9
+fence: 1-ccf14f768f
 approved: null
 state:
   format: 8
@@ -11,7 +11,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 831c3d0f02f5f380c7461d0b037bedf6541dd5ac
+    commit: 6eb988717094a2bc43d1e162d2437937937f5542
     controls:
       components:
         Decode:
@@ -126,4 +126,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 69d0831fef2258ae0e179e86241f5cdb6ccfc8cb111c22827184140cb5189b80
+seal: 55aa15b523d5c2e84ae0180ab92a3fe7ea93366224cf4ee3a0ab1ec5239269ab

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-194b94c6ae
+fence: 4-14c1c73ea9
 approved: null
 state:
   format: 8
@@ -11,7 +11,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -172,4 +172,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: ad255852a3cb8ab94a89a62608fb0b27b118d00ef116bcc783c307e5fc7d04d8
+seal: 25da4fa5460557165d357982de1086dbc8aa161c6263fcff08d9383bd4d3883a

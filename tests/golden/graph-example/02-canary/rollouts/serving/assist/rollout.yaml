@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-355beebbb5
+fence: 6-ff659cde40
 approved:
   attempt: 1
-  base: 4-194b94c6ae
+  base: 4-14c1c73ea9
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary
@@ -19,7 +19,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -208,4 +208,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: c2302d01cb3e315c8b1800ec61db772ce13111f54d81ccbbccfd73373555b0aa
+seal: 0a0b2bdf5d3903bb78e1aee8e300633b7b7edd8b6af325f44f9c0a99663143be

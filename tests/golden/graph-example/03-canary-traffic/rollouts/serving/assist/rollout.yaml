@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-0539770527
+fence: 8-a715554a5d
 approved:
   attempt: 1
-  base: 6-355beebbb5
+  base: 6-ff659cde40
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic
@@ -20,7 +20,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -210,4 +210,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 8f9b170e43f3789767671d955d6b74c00cde7556c5d95edd1347cc9e48a55962
+seal: 05469170a5032162a4aeed95decd31bc54ea1fab981d221a7532f82adae86075

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-761019dc85
+fence: 10-e12f67fe28
 approved:
   attempt: 1
-  base: 8-0539770527
+  base: 8-a715554a5d
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half
@@ -19,7 +19,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -209,4 +209,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 4ca8b143b30571b4af959bb9e6c2d4bd25db84008b7690216e1ef7fc8957c5cd
+seal: 8f7385fc6c23622d8be28e77d3d588195367588c323461e7e094c03603497c90

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-86ff8b98fb
+fence: 12-111adc2c29
 approved:
   attempt: 1
-  base: 10-761019dc85
+  base: 10-e12f67fe28
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic
@@ -19,7 +19,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -209,4 +209,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 996c1e882f397580a2e0d9ea25f6c96750e433046ff0831bfefb911842b594e8
+seal: 7c2ecbc0afe125bf764a33c1794a71b6ab31eb1af6f073d9179e549d06986910

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-ce774a35ac
+fence: 14-2cfed1b6b5
 approved:
   attempt: 1
-  base: 12-86ff8b98fb
+  base: 12-111adc2c29
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -23,7 +23,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -213,4 +213,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 12c57bfb3ee7325277b385da4dd567b916131c9a128fd6366d270540fe55fb5b
+seal: fb8b6f0a2066fa566510f20875ecf565fb82135d91d8094216e25b7cc26ebf81

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-de98066fc6
+fence: 16-41d0b2e2ab
 approved:
   attempt: 1
-  base: 14-ce774a35ac
+  base: 14-2cfed1b6b5
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all
@@ -19,7 +19,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -209,4 +209,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 75042fa16f9313157a2fc8061d4649f66c5fca0702215b7962a83662e2569a07
+seal: 166dcea2bfb17c73a1d42d6859ce67349edb0a446a3aadcf70f248321db1ef06

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-9809b3774e
+fence: 18-ab7b882db4
 approved:
   attempt: 1
-  base: 16-de98066fc6
+  base: 16-41d0b2e2ab
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic
@@ -19,7 +19,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -209,4 +209,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 6477ceb723974dc393174e8553354915dffd7cf9676e276f00f2ceeb0eb2abb5
+seal: 26fefdfa1407fe75b539a576de86fe064fec0aa110003f4892adcf0e60121d89

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-f6c566b390
+fence: 20-a2c64d2f8a
 approved:
   attempt: 1
-  base: 18-9809b3774e
+  base: 18-ab7b882db4
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -23,7 +23,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -214,4 +214,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 97e097069889f5c08a6fd55b38a0c65f0f2aff531cea6a3be35f92496ecc2d65
+seal: b3329e75d7f3ed44d153cac1648abbf8e358765574b8bcc4f58bad7f73affd90

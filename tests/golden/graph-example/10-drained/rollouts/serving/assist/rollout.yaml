@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-38e2f8a54b
+fence: 22-570f38d0bc
 approved:
   attempt: 1
-  base: 20-f6c566b390
+  base: 20-a2c64d2f8a
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -208,4 +208,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 35f3b13941f34b53fbc6eefe8299abcbc5997835249d06a9917d2813a9de20dc
+seal: a3239ac55402ba16e0cc6aa952f27005f1a6752cdf3941b0632019b44d407d35

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-b5634f926d
+fence: 24-3d053e53a6
 approved: null
 state:
   format: 8
@@ -11,7 +11,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -173,4 +173,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: c4018a8ae725933329b9527ed655f7f04bf3ee95749e8f962ce4beffcef0e5a9
+seal: e57e4e2f85fdb9ade8dd98a0b2509f75421198b99dd2915fa795e81e8e9c8582

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-63e610595f
+fence: 15-58ebfabb15
 approved: null
 state:
   format: 8
@@ -11,7 +11,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -210,7 +210,7 @@ state:
   vetoes:
   - attempt: 1
     command: abort
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -249,4 +249,4 @@ state:
       image: registry.example.com/dynamo:1.1.1
       marks:
       - 22c9c6d8bb73338a
-seal: cecf75855f6d2342c36b89b304b003a4c6e6984ac4dd6e3f9100d1fe818cf2b5
+seal: 9358815b50dafba8899353442485c39dcf80009b87947b089edc8a8fe9713f87

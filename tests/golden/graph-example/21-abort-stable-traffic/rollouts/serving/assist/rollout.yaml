@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-8e9acc3748
+fence: 17-6c8d191837
 approved:
   attempt: 2
-  base: 15-63e610595f
+  base: 15-58ebfabb15
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
@@ -18,7 +18,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -216,7 +216,7 @@ state:
   vetoes:
   - attempt: 1
     command: abort
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -255,4 +255,4 @@ state:
       image: registry.example.com/dynamo:1.1.1
       marks:
       - 22c9c6d8bb73338a
-seal: f99b52bf3c01c17a1c3e9323d160b63c85bb740e47cae7911a2d3f280027475e
+seal: 92016eb34beb0fc2f7b8da5fb2724cbeaf3431eed1fdec50bf2c1f292d379347

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-72022bdbfd
+fence: 19-1a3d011b88
 approved:
   attempt: 2
-  base: 17-8e9acc3748
+  base: 17-6c8d191837
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -18,7 +18,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -216,7 +216,7 @@ state:
   vetoes:
   - attempt: 1
     command: abort
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -255,4 +255,4 @@ state:
       image: registry.example.com/dynamo:1.1.1
       marks:
       - 22c9c6d8bb73338a
-seal: b8d974a5fc3779ed323412cd4c1f67f65fd25ac2c77809f81b16433af3d48cfe
+seal: 510fc7f887a987c76c1215cd5439cd8b544e741a4ff62ff6ddda83101baf8ad0

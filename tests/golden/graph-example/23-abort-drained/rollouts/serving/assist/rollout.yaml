@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-dc8e74fe7b
+fence: 21-434278f29d
 approved:
   attempt: 2
-  base: 19-72022bdbfd
+  base: 19-1a3d011b88
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -18,7 +18,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -215,7 +215,7 @@ state:
   vetoes:
   - attempt: 1
     command: abort
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -254,4 +254,4 @@ state:
       image: registry.example.com/dynamo:1.1.1
       marks:
       - 22c9c6d8bb73338a
-seal: 02704fc130f4c8c7f7443a6599d44ecdfcede9b3c1ec166ca98a00e78b084f34
+seal: 535775f9e4e6e6448b1733aff2d5f85d2a7a5465e748e4b42d4600bc55db89a2

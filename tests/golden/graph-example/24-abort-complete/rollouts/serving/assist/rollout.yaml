@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-9a2cd4c40f
+fence: 23-1311706f93
 approved: null
 state:
   format: 8
@@ -11,7 +11,7 @@ state:
   workload:
     kind: DynamoGraphDeployment
   accepted:
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     controls:
       components:
         Decode:
@@ -167,7 +167,7 @@ state:
   vetoes:
   - attempt: 1
     command: abort
-    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -206,4 +206,4 @@ state:
       image: registry.example.com/dynamo:1.1.1
       marks:
       - 22c9c6d8bb73338a
-seal: bbcd553bbe09b5e7e54adbfb8db389459b16c9c2c647ad21cb80c43b79cd8686
+seal: 15f14ca3b16564f09369819a1570f4bd13e8a3a0a8ead4a55eea0d838b7bdd3b

@@ -43,11 +43,11 @@ kind: ControllerRevision
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/commit: 831c3d0f02f5f380c7461d0b037bedf6541dd5ac
+    gitops-rollout.io/commit: 6eb988717094a2bc43d1e162d2437937937f5542
     gitops-rollout.io/digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
     gitops-rollout.io/format: "1"
     gitops-rollout.io/injected: '{}'
-    gitops-rollout.io/seal: 69c2a51ed7b62f46685ccdf0699cd5875a3c4859c8e30d4c03312c63c046beb5
+    gitops-rollout.io/seal: 002f270c45b2d0993d599784b4a8dbd5be0bcb41ff496690da6a52f5846b9cbb
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     gitops-rollout.io/kind: DynamoGraphDeployment

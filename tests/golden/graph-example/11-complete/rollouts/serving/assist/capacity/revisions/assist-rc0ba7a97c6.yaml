@@ -43,11 +43,11 @@ kind: ControllerRevision
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Delete=false
-    gitops-rollout.io/commit: 831c3d0f02f5f380c7461d0b037bedf6541dd5ac
+    gitops-rollout.io/commit: 6eb988717094a2bc43d1e162d2437937937f5542
     gitops-rollout.io/digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
     gitops-rollout.io/format: "1"
     gitops-rollout.io/injected: '{}'
-    gitops-rollout.io/seal: 3b6814063776a341c8b141851bad5be6c14b58684dc3f89835d46140aefec697
+    gitops-rollout.io/seal: e2354e741bd52105e9f2d8d64263e4c1cb0342b4edc7948bb231b6c27dbe58d3
   labels:
     gitops-rollout.io/kind: DynamoGraphDeployment
     gitops-rollout.io/revision: rc0ba7a97c6

@@ -43,11 +43,11 @@ kind: ControllerRevision
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    gitops-rollout.io/commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     gitops-rollout.io/digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
     gitops-rollout.io/format: "1"
     gitops-rollout.io/injected: '{"*":{"gitops-rollout.io/revision":"rcd8d612a14"},"Decode":{"gitops-rollout.io/release-group":"serving"},"Frontend":{"gitops-rollout.io/release-group":"serving"},"Prefill":{"gitops-rollout.io/release-group":"serving"}}'
-    gitops-rollout.io/seal: d15a829090b50cc422ecd0e97458d52341931c05682dc91d659fbb2ef6a4680c
+    gitops-rollout.io/seal: 81448e2a7b64e366ddfe03ba1b5cc2cf862ec68d2b35517761a84f203d1581c8
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     gitops-rollout.io/kind: DynamoGraphDeployment

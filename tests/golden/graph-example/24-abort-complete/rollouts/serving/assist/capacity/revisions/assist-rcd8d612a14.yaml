@@ -43,11 +43,11 @@ kind: ControllerRevision
 metadata:
   annotations:
     argocd.argoproj.io/sync-options: Delete=false
-    gitops-rollout.io/commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    gitops-rollout.io/commit: 5d1227fdfb09214a0dcdf861b53c2318021fd245
     gitops-rollout.io/digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
     gitops-rollout.io/format: "1"
     gitops-rollout.io/injected: '{"*":{"gitops-rollout.io/revision":"rcd8d612a14"},"Decode":{"gitops-rollout.io/release-group":"serving"},"Frontend":{"gitops-rollout.io/release-group":"serving"},"Prefill":{"gitops-rollout.io/release-group":"serving"}}'
-    gitops-rollout.io/seal: 60e32ae3f667ad23e942bf35dc3fa813e0485b08df7618eab5277113fba0c4cf
+    gitops-rollout.io/seal: a1a8a8ab9660bf6e0c314aa6ac172d18718704094bd247b2c3243d6b313dfab5
   labels:
     gitops-rollout.io/kind: DynamoGraphDeployment
     gitops-rollout.io/revision: rcd8d612a14
