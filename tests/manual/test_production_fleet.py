@@ -122,6 +122,8 @@ def argocd_files(team, servers):
     generators = [{"clusters": {"selector": {"matchLabels": {"env": "staging"}}}}]
     members = {"goTemplate": True, "generators": generators, "template": template}
     project = {"sourceRepos": ["*"], "destinations": [{"name": "*", "namespace": "*"}]}
+    # An owner that is revived also finds the policies in its folder.
+    project["clusterResourceWhitelist"] = [{"group": "gitops-rollout.io", "kind": "RolloutPolicy"}]
     return {
         "hub/project.yaml": reference(argocd.SET[0], "AppProject", "argocd", "models") | {"spec": project},
         "hub/staging.yaml": reference(*argocd.SET, "argocd", "chat") | {"spec": members},
