@@ -1,8 +1,8 @@
 """Start a pass early when pods, workloads or routes change while a rollout waits for the cluster.
 
-The watches also keep a candidate's failed pods, which may be gone before that pass. Nothing depends on them:
-the next regular pass sees any lasting change that they miss. They are open only while some workload of the
-pipeline waits for the cluster.
+The watches also keep a candidate's failed pods, which may be gone before that pass, and spare a pass its
+requests for objects that have not changed. Without a watch, each regular pass sends those requests. They are
+open only while some workload of the pipeline waits for the cluster.
 """
 
 import logging
@@ -18,6 +18,7 @@ from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.client.watched_versions import ALL_NAMESPACES, Watched, WatchedVersions
 from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
 from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.planner.state.model import State
@@ -37,13 +38,19 @@ DEBOUNCE_SECONDS = 5.0
 """Minimum seconds between two passes that a watch requests, because pod changes come in bursts."""
 RECONNECT_SECONDS = 60.0
 """Seconds to wait before reconnecting to an API server that was unreachable or denied the watch."""
+_QUIET_KINDS = {
+    *("ControllerRevision", "CustomResourceDefinition", "NetworkPolicy", "PodDisruptionBudget", "Ingress"),
+    *("Gateway", "GatewayClass", "GRPCRoute", "InferencePool", "ModelServer", "ReferenceGrant"),
+    *("DestinationRule", "VirtualService", "PodMonitor", "ServiceMonitor", "Deployment"),
+}
+"""Kinds that change so rarely that a watch costs less than a list in each pass. They start no pass."""
 
 
 class Watch(Protocol):
     """A source of change events for one kind of Kubernetes object."""
 
-    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool]:
-        """Yield True for each change of a matching object, and False for any other event."""
+    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[str | None]:
+        """Yield `ALL_NAMESPACES` once open, then the namespace of each change, and None for other events."""
         ...
 
 
@@ -88,7 +95,7 @@ class _Namespaces:
         self._names = {key.namespace for key in self._waiting}
 
     def includes(self, namespace: str) -> bool:
-        return self._names is None or namespace in self._names
+        return self._names is None or namespace in self._names or namespace == ALL_NAMESPACES
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +113,8 @@ class ClusterWatch:
     stopped: Event = field(default_factory=Event)
     recorder: _FailedPodRecorder = field(default_factory=_FailedPodRecorder)
     namespaces: _Namespaces = field(default_factory=_Namespaces)
+    versions: WatchedVersions = field(default_factory=WatchedVersions)
+    _threads: dict[Watched, Thread] = field(default_factory=dict)
 
     def start(self) -> None:
         """Start the threads. They connect only once a workload waits for the cluster."""
@@ -119,12 +128,19 @@ class ClusterWatch:
         # For each workload kind, the key of the label that its controller puts on its pods.
         labels = [next(iter(kind.observed.pods(""))) for kind in known_kinds().values()]
         labels.append(f"{REVISION_LABEL},{HASH_LABEL},!{OWNER_LABEL}")  # a Deployment under Recreate
-        for resource in (
-            *((*names, "") for names in (*routes, *workloads)),
-            *(("v1", "Pod", label) for label in labels),
-        ):
-            Thread(target=self._listen, args=resource, daemon=True).start()
+        for names in (*routes, *workloads, *(("v1", "Pod", label) for label in labels)):
+            self._watch(Watched(*names))
+        self.versions.request_watch = self._watch_if_quiet
         Thread(target=self._request_passes, daemon=True).start()
+
+    def _watch_if_quiet(self, watched: Watched) -> None:
+        if watched.kind in _QUIET_KINDS:
+            self._watch(watched)
+
+    def _watch(self, watched: Watched) -> None:
+        thread = Thread(target=self._listen, args=(watched,), daemon=True)
+        if self._threads.setdefault(watched, thread) is thread:
+            thread.start()
 
     def stop(self) -> None:
         """Signal all threads to end. An open watch ends at its next event, or within a minute."""
@@ -163,18 +179,27 @@ class ClusterWatch:
         self.stopped.wait(seconds)
         self.change_seen.set()
 
-    def _listen(self, api_version: str, kind: str, label: str) -> None:
+    def _listen(self, watched: Watched) -> None:
         while self.waiting_for_cluster.wait() and not self.stopped.is_set():
             try:
-                with closing(self.connect().changes(api_version, kind, label)) as changes:
-                    for changed in changes:
-                        if changed:
-                            self.change_seen.set()
-                        if self.stopped.is_set() or not self.waiting_for_cluster.is_set():
-                            break
+                self._follow(watched)
             except RolloutError as error:
-                log.debug("%s: the watch on %s is paused: %s", self.name, kind, error)
+                log.debug("%s: the watch on %s is paused: %s", self.name, watched.kind, error)
                 self.stopped.wait(RECONNECT_SECONDS)
+
+    def _follow(self, watched: Watched) -> None:
+        starts_passes = watched.kind not in _QUIET_KINDS
+        try:
+            with closing(self.connect().changes(*watched)) as changes:
+                for number, namespace in enumerate(changes):
+                    if namespace is not None:
+                        self.versions.record_change(watched, namespace)
+                        if starts_passes and number > 0 and self.namespaces.includes(namespace):
+                            self.change_seen.set()
+                    if self.stopped.is_set() or not self.waiting_for_cluster.is_set():
+                        break
+        finally:
+            self.versions.record_end(watched)
 
     def _request_passes(self) -> None:
         """Request a pass after each change, at most once per `DEBOUNCE_SECONDS`."""
@@ -214,13 +239,15 @@ class ClusterWatches:
                 if pipeline.name not in self._by_pipeline:
                     self._start(settings, pipeline).waiting_for_cluster.set()
 
+    def find_versions(self, pipeline: Pipeline) -> WatchedVersions | None:
+        """Return the answers that a pipeline's watches keep; None if they use outdated settings."""
+        watched_pipeline, watch = self._by_pipeline.get(pipeline.name, (None, None))
+        return watch.versions if watch is not None and watched_pipeline == pipeline else None
+
     def _start(self, settings: Settings, pipeline: Pipeline) -> ClusterWatch:
         recorder = _FailedPodRecorder(open_failed_pods(settings, pipeline))
-        namespaces = _Namespaces()
-        connect = partial(open_watch, settings, pipeline, recorder.record, namespaces.includes)
-        watch = ClusterWatch(
-            pipeline.name, connect, self.request_pass, recorder=recorder, namespaces=namespaces
-        )
+        connect = partial(open_watch, settings, pipeline, recorder.record)
+        watch = ClusterWatch(pipeline.name, connect, self.request_pass, recorder=recorder)
         self._by_pipeline[pipeline.name] = pipeline, watch
         watch.start()
         return watch

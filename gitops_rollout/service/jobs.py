@@ -273,6 +273,8 @@ class ServiceJobs:
         runner.commands_lock, runner.clock = self.commands_locks[name], partial(datetime.now, UTC)
         runner.prober = self.probers.setdefault(name, Prober(lambda: self.watches.request_pass(name)))
         runner.deleted_pods = self.deleted_pods.setdefault(name, DeletedPods())
+        if runner.cluster_observer is not None:
+            runner.cluster_observer.watched_versions = self.watches.find_versions(runner.pipeline)
 
     def run_urgent_pass(self, name: str, turn: int, source: StopSource) -> None:
         """Carry out the aborts and rollbacks of a pipeline that is in a long pass.

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from gitops_rollout.api.errors import NotReadable, NotServed
 from gitops_rollout.api.json_values import Json, Object, labels_of, mapping, name_of, text
 from gitops_rollout.cluster.client.node_pods import list_pods_on
+from gitops_rollout.cluster.client.watched_versions import WatchedCluster, WatchedVersions
 from gitops_rollout.infra.ports import Admission, Cluster
 from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
 
@@ -50,13 +51,15 @@ class BatchedCluster:
         self._owned_pods: dict[str, _Index | None] = {}
         """The pods of Deployments, by the namespace that was listed. "" stands for all namespaces."""
 
-    def versions_only(self, requests: Sequence[tuple[_Scope, Iterable[str]]]) -> Cluster:
+    def versions_only(
+        self, requests: Sequence[tuple[_Scope, Iterable[str]]], watched: WatchedVersions | None = None
+    ) -> Cluster:
         """Return a cluster for a caller that only compares the versions of objects.
 
         `requests` announces its reads, each with its label keys. The frequent kinds are listed at once, and
         so is a namespace in which a kind is read twice. Pods are too many for that.
         """
-        view = BatchedCluster(self._versions)
+        view = BatchedCluster(WatchedCluster(self._versions, watched) if watched else self._versions)
         view._not_served = self._not_served
         view._is_versions_only = True
         scopes = Counter(scope for scope, _ in requests)

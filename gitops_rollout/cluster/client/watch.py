@@ -19,6 +19,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
 from gitops_rollout.cluster.client.reader import trim_pod
+from gitops_rollout.cluster.client.watched_versions import ALL_NAMESPACES
 
 SILENCE_TIMEOUT_SECONDS = 90
 """Seconds without an event or bookmark after which the connection counts as dead."""
@@ -36,18 +37,18 @@ class KubernetesWatch:
         folder: Path,
         silence_timeout: int = SILENCE_TIMEOUT_SECONDS,
         on_pod: Callable[[Object], None] | None = None,
-        is_relevant: Callable[[str], bool] = lambda _namespace: True,
     ) -> None:
         """Store the settings without sending a request.
 
         `folder` holds the discovery caches. `on_pod` is called with each version of a watched pod.
         """
-        self._on_pod, self._is_relevant = on_pod, is_relevant
+        self._on_pod = on_pod
         self._settings, self._folder, self._silence_timeout = settings, folder, silence_timeout
 
-    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool]:
-        """Yield True for each change of a kind in a relevant namespace, and False for other events, forever.
+    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[str | None]:
+        """Yield the namespace of each changed object, and None for other events, forever.
 
+        `ALL_NAMESPACES` comes first, once no later change can be missed, and again after any gap.
         `label` is a label selector. Raises ClusterUnavailable, also if the connection goes silent.
         """
         # Several watches run at once. Each has its own cache file, so that none reads a half-written one.
@@ -57,17 +58,18 @@ class KubernetesWatch:
             resource = server.resource(api_version, kind)
             since = self._newest(resource, label)
             on_pod = self._on_pod if kind == "Pod" else None
+            yield ALL_NAMESPACES
             while True:
                 for event in self._events(resource, label, since, is_whole=on_pod is not None):
                     if event.get("type") == "ERROR":
                         since = self._newest(resource, label)
-                        yield True
+                        yield ALL_NAMESPACES
                         break
                     since = text(at(event, "object", "metadata", "resourceVersion"))
                     is_change = event.get("type") != "BOOKMARK"
                     if on_pod is not None and is_change:
                         on_pod(trim_pod(mapping(event.get("object"))))
-                    yield is_change and self._is_relevant(text(at(event, "object", "metadata", "namespace")))
+                    yield text(at(event, "object", "metadata", "namespace")) if is_change else None
 
     def _newest(self, resource: Any, label: str) -> str:
         """Return the current resourceVersion, from which a watch can start."""

@@ -26,6 +26,7 @@ from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.client.node_pods import NO_NODE, list_pods_on
+from gitops_rollout.cluster.client.watched_versions import WatchedVersions
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.cluster.observe.autoscalers import add_autoscaling
@@ -118,6 +119,8 @@ class ClusterObserver:
     _namespace_lists: dict[Read, tuple[Listed, str]] = field(default_factory=dict)
     """Each list with its version."""
     _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
+    watched_versions: WatchedVersions | None = None
+    """Set by the service, whose watches outlive the pass. Only `find_unchanged` uses it."""
     failed_pods: FailedPodStore | None = None
     sync_cluster: SyncCluster | None = None
     kthena: Kthena | None = None
@@ -145,7 +148,7 @@ class ClusterObserver:
             cluster = self.cluster
             if not isinstance(cluster, BatchedCluster):
                 return cluster
-            return cluster.versions_only(requests)
+            return cluster.versions_only(requests, self.watched_versions)
 
         # The copy reports failed reads to this observer, but keeps its incomplete objects to itself.
         checker = replace(self, connect=connect, _cluster=None, _shared_objects={}, _namespace_lists={})

@@ -141,23 +141,14 @@ def open_metrics(settings: MetricsSettings | None, timeout: int) -> Iterator[Met
         yield metrics
 
 
-def open_watch(
-    settings: Settings,
-    pipeline: Pipeline,
-    on_pod: Callable[[Object], None],
-    is_relevant: Callable[[str], bool],
-) -> "KubernetesWatch":
+def open_watch(settings: Settings, pipeline: Pipeline, on_pod: Callable[[Object], None]) -> "KubernetesWatch":
     """Create a watch for changes in the pipeline's cluster. Raises BadSettings if it has no cluster."""
     from gitops_rollout.cluster.client.watch import KubernetesWatch  # noqa: PLC0415
 
     if pipeline.cluster is None:
         raise BadSettings(_NO_CLUSTER)
-    return KubernetesWatch(
-        pipeline.cluster,
-        pipeline_cache_folder(settings, pipeline) / "cluster",
-        on_pod=on_pod,
-        is_relevant=is_relevant,
-    )
+    folder = pipeline_cache_folder(settings, pipeline) / "cluster"
+    return KubernetesWatch(pipeline.cluster, folder, on_pod=on_pod)
 
 
 def open_failed_pods(settings: Settings, pipeline: Pipeline) -> FailedPodStore | None:

@@ -75,18 +75,18 @@ rules:
 # Optional: find the selectors that would lose the pods of a renamed workload.
 - apiGroups: [networking.k8s.io, policy, monitoring.coreos.com]
   resources: [networkpolicies, poddisruptionbudgets, podmonitors]
-  verbs: [list]
+  verbs: [list, watch]
 # Optional: find the other ways in that a rollout would strand, or that bypass its steps.
 - apiGroups: [gateway.networking.k8s.io, networking.k8s.io, networking.istio.io, monitoring.coreos.com]
   resources: [grpcroutes, ingresses, virtualservices, servicemonitors]
-  verbs: [list]
+  verbs: [list, watch]
 # Adoption compares a running workload's ConfigMaps with the source's.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get]
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  verbs: [get, list]
+  verbs: [get, list, watch]
 # Optional: find the policies that are attached to a route or a backend before it is replaced. The list of CRDs
 # tells which kinds can be. If one of them is missing here, replacing a route needs a merge.
 - apiGroups: [gateway.networking.k8s.io, gateway.networking.x-k8s.io]

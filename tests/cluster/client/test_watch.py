@@ -7,12 +7,20 @@ from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 from queue import Queue
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
+
+import pytest
 
 from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.client.batching import BatchedCluster
+from gitops_rollout.cluster.client.reader import KubernetesCluster
 from gitops_rollout.cluster.client.watch import KubernetesWatch
+from gitops_rollout.cluster.client.watched_versions import ALL_NAMESPACES, Watched
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.service.cluster_watches import ClusterWatch
 from tests.servers.api_server import ApiServer, wait_until
@@ -36,14 +44,15 @@ class ExpiredWatch(KubernetesWatch):
         return "1" if self.listed == 1 else super()._newest(resource, label)
 
 
-def listen_in_background(changes: Iterator[bool]) -> Queue[str]:
+def listen_in_background(changes: Iterator[str | None]) -> Queue[str]:
     """Consume a watch in a thread. The queue gets an entry for each change, and the error that ends it."""
     events: Queue[str] = Queue()
 
     def listen() -> None:
         try:
-            for _ in filter(None, changes):
-                events.put("changed")
+            for namespace in islice(changes, 1, None):
+                if namespace is not None:
+                    events.put("changed")
         except ClusterUnavailable as error:
             events.put(str(error))
 
@@ -97,17 +106,76 @@ def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServ
     watch.stop()
 
 
-def test_a_change_in_another_namespace_is_no_change(server: ApiServer, tmp_path: Path) -> None:
-    settings = ClusterSettings(context="test", kubeconfig=str(write_kubeconfig(server, tmp_path)))
-    watch = ClusterWatch("default", lambda: None, lambda _: None)
-    for namespace in ("serving", "default"):  # as urgent passes do, each report has only one of them
-        waits = WorkloadReport(WorkloadKey(namespace, "ModelServing", "chat"), depends_on_cluster=True)
+@pytest.mark.parametrize(
+    ("kind", "namespace", "starts_pass"),
+    [
+        ("Service", "serving", True),
+        ("Service", "other", False),
+        ("Service", "", True),
+        ("Ingress", "serving", False),
+    ],
+)
+def test_only_a_change_beside_a_waiting_workload_starts_a_pass(kind, namespace, starts_pass) -> None:
+    def changes(*_):
+        yield ALL_NAMESPACES
+        yield None
+        assert not watch.change_seen.is_set()
+        yield namespace
+
+    watch = ClusterWatch("default", lambda: SimpleNamespace(changes=changes), lambda _: None)
+    for each in ("serving", "default"):  # as urgent passes do, each report has only one of them
+        waits = WorkloadReport(WorkloadKey(each, "ModelServing", "chat"), depends_on_cluster=True)
         watch.update_after_pass(Report("default", "", "", (waits,)))
-    assert watch.namespaces.includes("serving")
-    watcher = KubernetesWatch(settings, tmp_path, is_relevant=watch.namespaces.includes)
-    events = [{"type": "ADDED", "object": {"metadata": {"namespace": name}}} for name in ("other", "default")]
-    watcher._events = lambda *_, **__: iter(events)
-    assert list(islice(watcher.changes("v1", "Service"), 2)) == [False, True]
+    watch._follow(Watched("v1", kind))
+    assert watch.change_seen.is_set() is starts_pass
+
+
+def test_watches_answer_a_waiting_pass_until_an_object_changes(server: ApiServer, tmp_path: Path) -> None:
+    settings = ClusterSettings(context="test", kubeconfig=str(write_kubeconfig(server, tmp_path)))
+    namespace, version = f"waits-{secrets.token_hex(4)}", "networking.k8s.io/v1"
+    server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+    key, log = WorkloadKey(namespace, "ModelServing", "chat"), []
+    watch = ClusterWatch("default", lambda: KubernetesWatch(settings, tmp_path), lambda _: None)
+    watch.start()
+    watch.update_after_pass(Report("default", "", "", (WorkloadReport(key, depends_on_cluster=True),)))
+    cluster = KubernetesCluster(settings, tmp_path, 10)
+    versions = Mock(wraps=cluster.versions_only())
+
+    def observe():
+        return ClusterObserver(lambda: BatchedCluster(cluster, versions), watched_versions=watch.versions)
+
+    def check():
+        versions.reset_mock()
+        return bool(observe().find_unchanged({key: log})), versions.listed.call_count
+
+    with (observer := observe()).recording(log):
+        observer.list_if_allowed(version, "NetworkPolicy", namespace)
+        observer.list_if_allowed("v1", "Service", namespace)
+        observer.list_if_allowed("monitoring.example.com/v1", "PodMonitor", namespace)
+    assert check() == (True, 3)
+    wait_until(lambda: check() == (True, 0))
+    policy = {"metadata": {"name": "deny"}, "spec": {"podSelector": {}}}
+    assert server.ask("POST", f"/apis/{version}/namespaces/{namespace}/networkpolicies", policy).status == 201
+    assert observe().list_if_allowed(version, "NetworkPolicy", namespace)  # a plan never waits for the watch
+    wait_until(lambda: not check()[0])
+    watch.stop()
+    cluster.close()
+
+
+def test_a_broken_watch_answers_nothing() -> None:
+    services, send = Watched("v1", "Service"), Mock()
+
+    def changes(*_):
+        yield ALL_NAMESPACES
+        watch.versions.recall(services, "serving", (), "chat", send)
+        raise ClusterUnavailable("it has sent no event for too long")
+
+    watch = ClusterWatch("default", lambda: SimpleNamespace(changes=changes), lambda _: None)
+    watch.waiting_for_cluster.set()
+    with pytest.raises(ClusterUnavailable):
+        watch._follow(services)
+    watch.versions.recall(services, "serving", (), "chat", send)
+    assert send.call_count == 2
 
 
 def test_a_stopped_watch_leaves_no_thread(tmp_path: Path) -> None:
