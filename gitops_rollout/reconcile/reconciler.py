@@ -339,7 +339,7 @@ class Reconciler:
             failures=tuple(self.metrics_observer.failures),
         )
         pass_report = publisher.gate_pushes.add_to(pass_report)
-        reuse.record_pass(snapshot, decisions, waiting, pass_report)
+        reuse.record_pass(snapshot, waiting, pass_report)
         return pass_report
 
     def _needs_marker(self, remote_refs: RemoteRefs) -> bool:

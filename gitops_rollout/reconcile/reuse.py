@@ -52,11 +52,8 @@ class DecisionReuse:
         report = repeat_pass(waiting, refs)
         return report and replace(report, skippable_workloads=self.cache.load_workload_fingerprints())
 
-    def record_pass(
-        self, snapshot: Snapshot, decisions: PassDecisions, waiting: WaitingRollouts, report: Report
-    ) -> None:
-        has_planned = decisions.staged or decisions.unplanned_reports
-        if self._is_routine and not (has_planned or snapshot.force_push_warnings):
+    def record_pass(self, snapshot: Snapshot, waiting: WaitingRollouts, report: Report) -> None:
+        if self._is_routine and not snapshot.force_push_warnings:
             remember_pass(waiting, snapshot, report)
 
     @property

@@ -1,6 +1,6 @@
 """Repeat a pass in which every workload rested or waited, without reading the source or the output.
 
-Such a pass planned nothing, so its report holds as long as no ref moves and each of its rollouts can still be
+Such a pass changed nothing, so its report holds as long as no ref moves and each of its rollouts can still be
 reused. `waiting_rollouts` decides that, from the cluster, the metrics and the time.
 """
 
@@ -46,14 +46,17 @@ def _adapter() -> TypeAdapter[_WaitingPass]:
 
 
 def remember_pass(waiting: WaitingRollouts, snapshot: Snapshot, report: Report) -> None:
-    """Store the report of a pass that planned no workload, unless the next one may find more to do."""
+    """Store the report of a pass that changed nothing, unless the next one may find more to do."""
     store = waiting.store
     depends_only_on_rollouts = report.refs_fingerprint and replace(report, workloads=()).is_cacheable
-    if store is None or not (report.workloads and depends_only_on_rollouts):
+    if store is None or not depends_only_on_rollouts:
+        return
+    keys = [workload.key for workload in report.workloads]
+    if not keys or not waiting.stored_inputs.keys() >= {*keys}:
         return
     rollouts = tuple(
-        _Rollout(key, waiting.reused_inputs.get(key, ""), find_demands(snapshot.source.specs.get(key)))
-        for key in (workload.key for workload in report.workloads)
+        _Rollout(key, waiting.stored_inputs[key], find_demands(snapshot.source.specs.get(key)))
+        for key in keys
     )
     namespaces = frozenset(key.namespace for key in snapshot.workload_kinds)
     inputs = fingerprint(store.settings_digest, report.refs_fingerprint)

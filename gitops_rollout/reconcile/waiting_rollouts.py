@@ -8,7 +8,7 @@ reused report shows the new measurements, but writes nothing: no commit, and no 
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cache, cached_property, lru_cache
@@ -110,14 +110,14 @@ class ReportStore:
         except ValueError:
             return None
 
-    def save(self, key: WorkloadKey, entry: _Entry) -> None:
-        """Store an entry, unless it would not be read back exactly as it is."""
-        try:
+    def save(self, key: WorkloadKey, entry: _Entry) -> bool:
+        """Store an entry and return True, unless it would not be read back exactly as it is."""
+        with suppress(ValueError):
             stored = _entry_adapter().dump_json(entry, exclude_defaults=True, by_alias=True, warnings=False)
             if _parse_entry(stored) == entry:
                 self.cache.put(f"{_PREFIX}/{key}", stored)
-        except ValueError:
-            return
+                return True
+        return False
 
     def find_undisturbed(
         self, keys: Iterable[WorkloadKey], observer: ClusterObserver | None, now: datetime
@@ -146,8 +146,8 @@ class WaitingRollouts:
     metrics: MetricsObserver
     read_other_pipelines: Callable[[], str | None]
     """Returns the version of the pipelines before and beside this one; None if that is unknown."""
-    reused_inputs: dict[WorkloadKey, str] = field(default_factory=dict)
-    """The fingerprint of the inputs from Git, for each rollout that was found."""
+    stored_inputs: dict[WorkloadKey, str] = field(default_factory=dict)
+    """The fingerprint of the inputs from Git, for each rollout that this pass has found or stored."""
     _reads: dict[WorkloadKey, ReadLog] = field(default_factory=dict)
     """The cluster reads of the workloads that were planned."""
 
@@ -183,11 +183,12 @@ class WaitingRollouts:
                 reusable[key] = rollout
         for key in stored.keys() - reusable.keys():
             self.store.discard(key)
-        self.reused_inputs.update((key, stored[key].git_inputs) for key in reusable)
+        self.stored_inputs.update((key, stored[key].git_inputs) for key in reusable)
         return reusable
 
     def recording(self, key: WorkloadKey) -> AbstractContextManager[None]:
         """Record the cluster reads that are made while a workload is planned."""
+        self.stored_inputs.pop(key, None)
         if self.store is None or self.observer is None:
             return nullcontext()
         self._reads[key] = []
@@ -226,7 +227,8 @@ class WaitingRollouts:
                 checks,
                 others,
             )
-            self.store.save(report.key, entry)
+            if self.store.save(report.key, entry):
+                self.stored_inputs[report.key] = entry.git_inputs
 
     def _may_reuse(self, key: WorkloadKey) -> bool:
         """Return whether the workload has no input besides Git, the cluster, metrics and the time."""

@@ -130,6 +130,11 @@ def test_a_pass_that_only_waits_reads_neither_repository(waiting):
     assert reads_source(waiting)
 
 
+def test_the_pass_that_plans_a_rollout_without_a_change_is_the_last_to_read_them(waiting):
+    waiting.later(hours=1)
+    assert [reads_source(waiting) for _ in range(2)] == [True, False]
+
+
 def test_a_rollout_waits_for_another_output_branch_without_reading_it(tmp_path):
     staging = World(tmp_path)
     production = staging.beside("production", "production")
