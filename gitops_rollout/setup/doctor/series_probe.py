@@ -12,8 +12,6 @@ from dataclasses import dataclass
 from datetime import datetime
 from math import isnan
 
-import promql_parser as promql
-
 from gitops_rollout.api.metrics.engines import TITLES, Engine
 from gitops_rollout.api.metrics.pod_selectors import (
     REVISION_LABEL,
@@ -43,12 +41,6 @@ _WINDOW = 300
 """The range of each query, in seconds."""
 _BROADEST_FIRST = {"__name__": 0, "namespace": 1, "pod": 2}
 _POD_LABELS = {REVISION_LABEL: history.REVISION_LABEL, ROLE_LABEL: history.ROLE_LABEL}
-_OPERATORS = (
-    (promql.MatchOp.Equal, "="),
-    (promql.MatchOp.NotEqual, "!="),
-    (promql.MatchOp.Re, "=~"),
-    (promql.MatchOp.NotRe, "!~"),
-)
 _LAZY_FAMILY = re.compile("dynamo_frontend|sglang|trtllm")
 """These engines create their request series with the first request."""
 _NO_TRAFFIC = Finding(
@@ -242,13 +234,17 @@ class SeriesProbe:
 
 def _selectors(query: str) -> Iterator[list[_Matcher]]:
     """Yield the matchers of each selector in a query, the broadest first."""
+    import promql_parser as promql  # noqa: PLC0415  # large, and only pipelines with metrics need it
+
+    match = promql.MatchOp
+    operators = ((match.Equal, "="), (match.NotEqual, "!="), (match.Re, "=~"), (match.NotRe, "!~"))
     nodes = [promql.parse(query)]
     while nodes:
         node = nodes.pop(0)
         if isinstance(node, promql.VectorSelector):
             matchers = [_Matcher("__name__", "=", node.name)] if node.name else []
             for matcher in node.matchers.matchers:
-                operator = next(symbol for known, symbol in _OPERATORS if known == matcher.op)
+                operator = next(symbol for known, symbol in operators if known == matcher.op)
                 matchers.append(_Matcher(matcher.name, operator, matcher.value))
             if matchers:
                 yield sorted(matchers, key=lambda matcher: _BROADEST_FIRST.get(matcher.label, 3))
