@@ -117,9 +117,8 @@ def _may_take_over(subject: Subject, strategy: Strategy | None, route: Route) ->
         return False
     if kind.guarantees(subject.spec.controls).single_step_reason:
         return False
-    if subject.is_autoscaled:
-        return False  # a scale-down removes the updated groups first, while they still have their weight
-    return min(kind.counts(subject.spec.controls).values(), default=0) > 1
+    # A scale-down removes the updated groups first, while they still have their weight.
+    return not subject.is_autoscaled and min(kind.counts(subject.spec.controls).values(), default=0) > 1
 
 
 def _list_steps(

@@ -105,7 +105,7 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
         DRAINED: f"{name} drained: remove the drained pods",
     }
     if gate.starts:
-        offered = version_names(context, context.state.offered or "")
+        offered = version_names(context, gate.starts)
         return fit_title(f"{name}: take its route over, and roll out ", offered)
     if gate.step in titles:
         return titles[gate.step]
