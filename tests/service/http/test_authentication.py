@@ -111,7 +111,7 @@ def test_empty_or_missing_token_file_denies_all_requests(service, tokens, caplog
     assert statuses(service, **bearer("")) == {503}
     tokens.unlink()
     assert statuses(service, **bearer("first-token")) == {503}
-    assert caplog.text.count("cannot be read") == 1
+    assert caplog.text.count("cannot be read") == 2  # once for the metrics, and once for the pages
 
 
 def test_new_settings_change_the_token_and_the_metrics_port_or_are_refused_whole(service):
