@@ -19,6 +19,7 @@ SCALERS = {
     [
         pytest.param("new", "new", "ScaledObject", id="new-new"),
         pytest.param("garbage", "old", "ScaledObject", id="garbage-old"),
+        pytest.param("locked", "old", "ScaledObject", id="untested-old"),
         pytest.param("new", "new", "HTTPScaledObject", id="http"),
     ],
 )
@@ -47,9 +48,14 @@ def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(
         owner.run_until(lambda: owner.started)
         owner.turn(seconds=600)
         owner.wait(4)
-        owner.run_until(lambda: tag == "garbage" or len(owner.cluster().deployments) == 1)
-        assert (owner.started, "garbage" in owner.answered, owner.merges) == ([tag], False, 1)
+        if woken == "old":  # the probe has no verdict, so a person has to decide
+            owner.run_until(owner.gates, merging=False)
+            assert "not fully tested" in owner.gate_text()
+            assert tag not in owner.answered
+        else:
+            owner.run_until(lambda: len(owner.cluster().deployments) == 1)
+        assert (owner.started, owner.merges) == ([tag], 1)
 
         counts[target()] = 1
         owner.applied = (None, None)  # the cluster changes without a commit
-        owner.run_until(lambda: owner.served == woken)
+        owner.run_until(lambda: owner.served == woken, merging=False)

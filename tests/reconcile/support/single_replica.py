@@ -99,6 +99,7 @@ class Owner(Team):
     def serve(self, pod, address):
         model = "other" if tag_of(pod) == "renamed" else pod["spec"]["containers"][0]["args"][-1]
         engine = Engine(models=(model,), **(MARKS if fault_of(pod) == "garbage" else {}))
+        engine.key = "secret" if fault_of(pod) == "locked" else ""
         if fault_of(pod) == "changed":
             engine.confidence = lambda: 0.6
         return serve_engine(engine, address, PORT)

@@ -16,6 +16,7 @@ from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.external_checks import CheckState
 from gitops_rollout.planner.state.facts import Fact, FactType
 from gitops_rollout.planner.state.gate import everything_approved
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.router_state import manages_routers
 
@@ -79,9 +80,22 @@ def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
     is_repair = state.lostStable and everything_approved(inputs.kind, state)
     if is_repair:
         missing.discard(Fact(FactType.ROUTABLE, state.candidate or ""))
-    may_serve = builder.approvals.loss in (None, ApprovalLoss.INCONCLUSIVE)  # doubtful answers beat none
+    loss = builder.approvals.loss
+    may_be_doubtful = is_repair or _beats_nothing(inputs, builder)
+    may_serve = loss is None or (loss is ApprovalLoss.INCONCLUSIVE and may_be_doubtful)
     is_approved = state.rejected is None and may_serve and not inputs.desired.objection
     is_blocked = external_checks.checks_blocking_weight(state, state.published.step or "")
     have_ended = all(check.verdict or external_checks.find_inconclusive(state, check.name) for check in due)
     is_tested = (is_probed or is_repair) and have_ended
     return is_tested and is_approved and not missing and not is_blocked
+
+
+def _beats_nothing(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a candidate without a verdict serves clients better than a stable without pods.
+
+    It does not if it shows signs of a fault, or if stable is only scaled to zero and a request may wake it.
+    """
+    desired = inputs.observation.desired_replicas.get(builder.state.stable, {})
+    is_asleep = set(desired.values()) == {0}
+    causes = {record.cause for record in builder.approvals.unaccepted}
+    return not is_asleep and Inconclusive.SUSPECTED_FAULT not in causes
