@@ -4,7 +4,7 @@ Ten thousand rendered plans with their files and spec texts take half a gigabyte
 the local Git object store as soon as it is made, and only a summary is kept until the push.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.problems import Problem
@@ -48,6 +48,8 @@ class PassDecisions:
     _unchanged: dict[WorkloadKey, WaitingRollout] = field(default_factory=dict)
     """Each workload that has a gate, and whose folder stays as it is."""
     _warnings_of: dict[WorkloadKey, tuple[Problem, ...]] = field(default_factory=dict)
+    shown: Collection[WorkloadKey] | None = None
+    """If a command names workloads, only their warnings are collected."""
     awaits_sync: bool = False
     """Whether a pass-through object waits for the cluster, so that the next pass must not be skipped."""
 
@@ -73,7 +75,7 @@ class PassDecisions:
             return
         if isinstance(decision, WaitingRollout):
             self.reused_reports.append(decision.report)
-            self.warn(decision.warnings)
+            self._warn_for(decision.report.key, decision.warnings)
             return
         staged = publisher.stage(location, decision, snapshot.gate_refs)
         self.staged.append(staged)
@@ -110,16 +112,14 @@ class PassDecisions:
             if report.key in self._unchanged and report.notes == staged.report.notes:
                 yield replace(self._unchanged[report.key], report=report)
 
-    def warn(self, warnings: Iterable[Problem]) -> None:
+    def _warn_for(self, key: WorkloadKey, warnings: tuple[Problem, ...]) -> None:
+        if not warnings or (self.shown and key not in self.shown):
+            return
+        self._warnings_of[key] = warnings
         for warning in warnings:
             if warning not in self._reported:
                 self._reported.add(warning)
                 self.warnings.append(warning)
-
-    def _warn_for(self, key: WorkloadKey, warnings: tuple[Problem, ...]) -> None:
-        if warnings:
-            self._warnings_of[key] = warnings
-            self.warn(warnings)
 
 
 def _config_map_names(rendered: RenderedPlan) -> tuple[str, ...]:

@@ -273,7 +273,7 @@ class Reconciler:
         publisher = Publisher(
             self.output, self.source, self.pipeline, self.committer, remote_refs.output_head, self.commands
         )
-        decisions = PassDecisions()
+        decisions = PassDecisions(shown=self.shown)
         waiting = self._new_waiting(remote_refs, now)
         reusable = reuse.find(snapshot, waiting)
         unchanged = {

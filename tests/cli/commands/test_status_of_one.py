@@ -27,8 +27,8 @@ def test_skipping_workloads_at_rest_changes_no_output(tmp_path, monkeypatch):
 
     monkeypatch.setattr(Reconciler, "plan_workload", record)
     warm = team.json("status", "chat")
-    assert planned == {"chat", "gated", "warned"}
-    assert warm["warnings"]
+    assert planned == {"chat"}
+    assert (bool(warm["warnings"]), bool(team.json("status", "warned")["warnings"])) == (False, True)
     assert "ms/resting" in team("status", "ms/restin", "-n", "serving").err
     shutil.rmtree(tmp_path / "cache")
     assert team.json("status", "chat") == warm
