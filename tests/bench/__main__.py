@@ -31,6 +31,7 @@ for name, layout in builds.LAYOUTS.items():
 with unless_missing("soaking rollouts"):
     soak.print_rows()
 with unless_missing("observed rollouts"):
+    cluster.print_watched_rows()
     cluster.print_passes(*cluster.print_rows())
 with unless_missing("stops beside a hanging system"):
     stops.print_rows()

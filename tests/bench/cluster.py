@@ -10,6 +10,7 @@ take turns, because a machine's speed can drift while the second one is set up.
 import json
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
@@ -25,6 +26,7 @@ from kubernetes.dynamic import DynamicClient
 
 from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
+from gitops_rollout.service.cluster_watches import ClusterWatches
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.outages import CHECK_INTERVAL, OutageMonitor
 from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
@@ -127,6 +129,7 @@ class Fleet:
             "cluster": {"context": "test", "kubeconfig": str(folder / "kubeconfig")},
         }
         self.workloads = ()
+        self.watches: ClusterWatches | None = None
 
     def commit(self, image: str, replicas: int = 1, policy: str = "") -> None:
         files = {
@@ -146,7 +149,11 @@ class Fleet:
     def once(self, *, at_gates: int | None = None) -> Pass:
         def run() -> None:
             with self.open() as runner:
+                if self.watches:
+                    runner.cluster_observer.watched_versions = self.watches.find_versions(runner.pipeline)
                 self.report = runner.run_pass(self.now)
+                if self.watches:
+                    self.watches.update_after_pass(runner.settings, runner.pipeline, self.report)
                 self.workloads = self.report.workloads
 
         self.now += timedelta(seconds=30)
@@ -267,6 +274,25 @@ def print_rows(many: int = 1_000, namespaces: int = 50) -> tuple[dict[str, Pass]
     return servings, deployments
 
 
+def print_watched_rows() -> None:
+    """Measure ten waiting rollouts, with the watches that the service keeps open."""
+    names = [f"team-{number}" for number in range(4)]
+    fleets = {"ModelServings": Fleet, "Deployments": partial(DeploymentFleet, namespaces=names)}
+    for kind, create in fleets.items():
+        with open_fleet(10, create) as fleet:
+            passes = measure_passes(fleet)
+            fleet.watches = ClusterWatches()
+            for _ in range(5):  # until all watches are open, and no timer of a new gate is left
+                fleet.once()
+                time.sleep(1)
+            watched = fleet.best(at_gates=10)
+            fleet.watches.forget("default")
+        subject = f"a pass, 10 watched {kind} wait at a gate"
+        print_comparison(subject, watched.cost, "a pass at rest", passes[AT_REST].cost, 2)
+        figures = f"{watched.requests} / {passes[WAITING].requests}"
+        print_row("its API requests", "without watches", figures, "", "", check_limit(watched.requests, 15))
+
+
 def print_passes(servings: dict[str, Pass], deployments: dict[str, Pass]) -> None:
     for kind, passes in (("ModelServings", servings), ("Deployments", deployments)):
         print_header(f"a pass over {kind} that", "time", "our CPU", "API requests")
@@ -276,4 +302,5 @@ def print_passes(servings: dict[str, Pass], deployments: dict[str, Pass]) -> Non
 
 if __name__ == "__main__":
     print_comparison_header()
+    print_watched_rows()
     print_passes(*print_rows(*map(int, sys.argv[1:])))
