@@ -2,15 +2,20 @@
 
 import pytest
 
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.reconcile.report.workload_status import status_of
+from tests.defaults.manifests import autoscaler
 from tests.journeys.cases import MODEL_SERVING
+from tests.reconcile.support.deployments import dump
 from tests.servers.api_server import wait_until
+from tests.servers.autoscaling import HpaPlayer, running_hpa_controller
 from tests.upstream.clients import constant_requests
 from tests.upstream.model_routes import ROUTING
 
 pytestmark = pytest.mark.derived
 SENSE, NONSENSE = "Hello, how can I help?", "\ufffd\ufffd \ufffd\ufffd"
-FIRST, GARBLED, GOOD = "vllm:1.0.0", "vllm:2.0.0", "vllm:2.0.1"
+FIRST, GARBLED, GOOD, LATER = "vllm:1.0.0", "vllm:2.0.0", "vllm:2.0.1", "vllm:3.0.0"
+WITH_ADAPTER = ROUTING.replace("modelName: chat", "modelName: chat\n  loraAdapters: [chat-legal]")
 
 
 @pytest.mark.timeout(900)
@@ -20,9 +25,8 @@ def test_good_image_takes_one_merge_and_nonsense_reaches_no_client(environment, 
     stage, engines = environment.stage, environment.engines
     stage.pace, stage.has_real_pods = 120, True
     engines.models, engines.answers = ("chat",), {FIRST: SENSE, GARBLED: NONSENSE, GOOD: SENSE}
-    routing = ROUTING.replace("modelName: chat", "modelName: chat\n  loraAdapters: [chat-legal]")
     workload = MODEL_SERVING % (groups, "ServingGroupRollingUpdate", 1)
-    environment.commit({"chat.yaml": workload, "routing.yaml": routing})
+    environment.commit({"chat.yaml": workload, "routing.yaml": WITH_ADAPTER})
     stage.until("Stable", merges=0)
     wait_until(lambda: environment.kthena.complete("chat") == SENSE)
 
@@ -42,3 +46,33 @@ def test_good_image_takes_one_merge_and_nonsense_reaches_no_client(environment, 
             assert (stage.images(), stage.gates()) == ({stable: groups}, []), stage.said
     assert {answer for _, _, answer in answers} == {SENSE}, answers
     assert any(served.image == GARBLED for served in engines.served)
+
+
+@pytest.mark.timeout(900)
+def test_autoscaler_added_after_a_rollout_restarts_nothing_and_fails_no_request(environment, tmp_path):
+    stage, engines = environment.stage, environment.engines
+    stage.pace, stage.has_real_pods = 120, True
+    engines.models, engines.answers = ("chat",), dict.fromkeys((FIRST, GOOD, LATER), SENSE)
+    workload = MODEL_SERVING % (2, "ServingGroupRollingUpdate", 1)
+    environment.commit({"chat.yaml": workload, "routing.yaml": WITH_ADAPTER})
+    stage.until("Stable", merges=0)
+    wait_until(lambda: environment.kthena.complete("chat") == SENSE)
+
+    def list_pods():
+        pods = stage.server.ask("GET", f"/api/v1/namespaces/{stage.namespace}/pods").body["items"]
+        return {pod["metadata"]["uid"] for pod in pods}
+
+    stage.players.insert(0, HpaPlayer(stage.server, stage.namespace))
+    with running_hpa_controller(stage.server, tmp_path), constant_requests(environment.kthena) as answers:
+        stage.change(FIRST, GOOD)
+        assert not is_parallel(stage.until("Stable", merges=1).state.strategy)
+        pods = list_pods()
+        stage.merged.clear()
+        environment.commit({"autoscaler.yaml": dump(autoscaler("ModelServing"))})
+        for _ in range(4):
+            stage.turn()
+        assert list_pods() == pods
+        stage.change(GOOD, LATER)
+        assert is_parallel(stage.until("Stable", merges=2).state.strategy)
+        assert (stage.images(), stage.gates()) == ({LATER: 2}, []), stage.said
+    assert {answer for _, _, answer in answers} == {SENSE}, answers
