@@ -169,6 +169,8 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> list[Commit]:
     for revision, steps in (("rC", up), ("rB", up[:2])):
         commit_revision(world, revision)
         world.settle()
+        if revision == "rB":
+            world.poll(Command.RETRY)  # the abort has rejected it
         merge_steps(world, *steps)
     return list(commits(world))
 

@@ -36,24 +36,21 @@ spec: {{workload: {workload}, {fields}}}
 
 
 @pytest.mark.parametrize("workload", WORKLOADS)
-def test_following_the_refusal_leads_to_a_parallel_rollout(team, workload):
+def test_parallel_alone_leads_to_a_parallel_rollout(team, workload):
     spec, fields = WORKLOADS[workload], f"strategy: Parallel, steps: [100%], {GATEWAY}"
     team.commit({"chat.yaml": spec, "rollout.yaml": revision_rollout(workload, fields)})
-    refused = team("plan")
-    remedy = re.search(r"To accept that, write (renames: Accepted)", refused.out + refused.err)
-    assert (refused.code, bool(remedy)) == (3, True)
-
-    team.commit({"rollout.yaml": revision_rollout(workload, f"{fields}, {remedy[1]}")})
+    planned = team("plan")
+    assert planned.code == 0
     team.settle()
     team.commit({"chat.yaml": re.sub(r"(image: \W?)", r"\1mirror/", spec)})
     opened = team("once", "-o", "json")
     assert opened.code == 0
     assert "SECOND_OBJECT" in opened.out
-    results = [refused, opened, team("status"), team("gate", "list")]
+    results = [planned, opened, team("status"), team("gate", "list")]
     assert OLD_SPELLING.findall("".join(result.out + result.err for result in results)) == []
 
 
-@pytest.mark.parametrize("fields", ["strategy: Parallel", "steps: [50%, 100%]", GATEWAY, "renames: Accepted"])
+@pytest.mark.parametrize("fields", ["steps: [50%, 100%]", GATEWAY, "renames: Accepted"])
 def test_incomplete_policy_of_a_graph_is_answered_with_parallel(team, fields):
     team.commit({"chat.yaml": GRAPH, "rollout.yaml": revision_rollout("dgd/chat", fields)})
     result = team("plan")

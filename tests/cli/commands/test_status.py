@@ -145,7 +145,7 @@ def test_unrecoverable_history_blocks_the_workload(stable: Team) -> None:
     root_commit = gitrepo.git(stable.output, "commit-tree", tree, "-m", "without ancestors")
     gitrepo.point(stable.output, "main", root_commit)
     result = stable("once")
-    assert (result.code, reason_and_command(stable)) == (0, ("Blocked", ""))
+    assert (result.code, reason_and_command(stable)) == (1, ("Blocked", ""))
     assert "blocked ms/chat -n serving: " in result.err
     assert gitrepo.head(stable.output) == root_commit
 

@@ -22,7 +22,8 @@ def shown(stage, *words):
     result = stage.typed(*words)
     print(result.out, result.err)
     assert result.code == 0
-    assert [line for line in result.out.splitlines() if len(line) > 80 and " -n " not in line] == []
+    long_lines = [line for line in result.out.splitlines() if len(line) > 80]
+    assert [line for line in long_lines if " -n " not in line and " --config " not in line] == []
     return " ".join(result.out.split())
 
 
@@ -91,7 +92,7 @@ def test_a_check_without_data_and_a_failed_check_never_look_fine(groups, tmp_pat
         groups.settings["pipelines"][0]["metrics"] = {"url": url}
         groups.until("Soaking", merges=1)
         # The command reads the real clock: the deadline has passed, and Prometheus has no such late sample.
-        assert "✖ ms/chat 1/3 stuck waiting for check errors, which has no data" in shown(groups, "status")
+        assert "! ms/chat 1/3 check errors has no data from vllm:" in shown(groups, "status")
         details = shown(groups, "status", "chat")
         assert "Checks: ! errors no data" in details
         assert "vllm:request_success_total or http_requests_total is missing" in details

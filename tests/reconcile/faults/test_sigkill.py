@@ -13,7 +13,7 @@ from tests.reconcile.support.crashes import settled_refs
 from tests.reconcile.support.scenarios import two_changes
 from tests.reconcile.support.world import World
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.derived]  # as the killed process is
 
 ROOT = Path(__file__).resolve().parents[3]
 ONE_PASS = """
