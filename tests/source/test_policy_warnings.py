@@ -131,6 +131,7 @@ def test_a_sensible_policy_gets_no_warning(tmp_path: Path, workload: str, fields
 
 
 @pytest.mark.slow
+@pytest.mark.derived
 def test_the_examples_get_no_warning() -> None:
     program("kubectl")  # one example is a kustomization
     assert [warning for folder in sorted(ROOT.glob("examples/*/specs")) for warning in validate(folder)] == []

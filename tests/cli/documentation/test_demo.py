@@ -58,7 +58,7 @@ def test_simulated_scene_rolls_back_without_a_merge(demo):
 def test_last_scene_points_to_the_open_gate(demo):
     story = [
         "6. Revert the bad update. Update a Dynamo graph, and start a Deployment's canary",
-        "● dgd/answers 1/1 needs approval: update all pods; dynamo 1.1.0 → 1.1.1",
+        "● dgd/answers 1/2 needs approval: gate half; dynamo 1.1.0 → 1.1.1",
         "Start with dgd/answers.",
     ]
     assert missing_lines(story, demo[1]) == []

@@ -69,7 +69,7 @@ def test_the_command_in_a_refusal_works(two: Team) -> None:
     run("promote", *prod, "--to", "100%")
     run("gate", "approve", *prod)
     (rollback,) = commands_in(run("abort", *prod).err)
-    assert paste(rollback).out.startswith("Rollback of ms/chat")
+    assert paste(rollback).out.startswith("Rollback published for ms/chat")
 
 
 def test_the_command_in_a_warning_of_the_planner_works(two: Team) -> None:
