@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import chain
 
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES
-from gitops_rollout.api.json_values import Object, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Backend, parse_route_reference
 from gitops_rollout.api.policy.parsing import RouteFields, read_route_fields
 from gitops_rollout.source.derivation.routes import STREAM_TIMEOUT, Route, RouteFinder
@@ -41,11 +41,17 @@ def list_routes(subject: Subject) -> list[Route]:
     finder, spec = build_finder(subject), subject.spec
     groups = [finder.find_existing(spec), find_service_routes(finder, spec)]
     if route := _find_in_use(subject, chain(*groups)):
-        # The settings that only a cluster shows must not get lost in a pass that has not read it.
-        settings = mapping(subject.earlier_fields.get("gateway"))
-        kept = {"implementation": settings["implementation"]} if "implementation" in settings else {}
-        return [_with_settings(route, kept | mapping(route.fields.get("gateway")))]
+        return [_with_settings(route, _keep_implementation(subject) | mapping(route.fields.get("gateway")))]
     return [_choose(subject, group) for group in groups if group]
+
+
+def _keep_implementation(subject: Subject) -> Object:
+    """Only a cluster may show the gateway's name, which must not get lost in a pass that has not read it."""
+    name = at(subject.earlier_fields, "gateway", "implementation")
+    # A policy that has stopped naming the gateway leaves this trace in the route.
+    if name is None and subject.accepted_route and subject.accepted_route.drains_at_zero_weight:
+        name = next(name for name, profile in PROFILES.items() if profile.drains_at_zero_weight)
+    return {} if name is None else {"implementation": name}
 
 
 def _find_in_use(subject: Subject, routes: Iterable[Route]) -> Route | None:

@@ -96,7 +96,7 @@ def test_fleet_policy_of_the_readme_takes_one_merge_and_one_spare_group(stage):
     blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
     (policy,) = (block.text for block in blocks if "ModelServing/chat" in block.text)
     stage.team.commit({"chat-rollout.yaml": policy.replace(" serving}", f" {stage.namespace}}}")})
-    stage.until("Stable")  # the route loses what the earlier policy had written
+    stage.until("Stable", merges=0)
     groups = []
     stage.players.append(SimpleNamespace(tick=lambda: groups.append(disaggregated.count_groups(stage))))
 
