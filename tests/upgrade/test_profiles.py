@@ -13,6 +13,7 @@ from tests.servers.crds import KTHENA, install_crds
 from tests.upgrade.cluster import empty_namespace
 from tests.upgrade.recordings import published_specs, restore
 from tests.upgrade.snapshots import BY_NAME, with_short_rule_names
+from tests.written_policies import nothing_derived
 
 pytestmark = pytest.mark.slow
 
@@ -111,6 +112,7 @@ def test_the_recorded_profile_outranks_the_default_until_the_rollout_ends(tmp_pa
     assert (image(world), recorded_profile(world)) == ("engine:2", None)
 
 
+@nothing_derived()  # a derived strategy would change to Parallel instead
 def test_naming_a_version_without_steps_holds_until_abort_and_retry(tmp_path):
     world = World(tmp_path)
     scenarios.offered(world)

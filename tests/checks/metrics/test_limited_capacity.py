@@ -34,7 +34,7 @@ def test_after_downtime_a_fixed_limit_needs_no_baseline(decode, verdict):
 def test_after_downtime_the_baseline_is_stable_before_it_stopped():
     outcome = BudgetRollout(replace(QUIET, replicas=1), Candidate(decode=3), seed=0).run_within("downtime")
     assert outcome.verdict == "no"
-    assert "(stable " in outcome.findings[0]
+    assert "before this step" in outcome.findings[0]
 
 
 @pytest.mark.parametrize("check", ["{preset: ttft, maxRatio: 1.5}", "{preset: ttft, max: 40s}"])

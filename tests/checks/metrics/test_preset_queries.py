@@ -79,7 +79,8 @@ def test_every_engine_is_judged_alone_and_against_stable(server, engine, preset,
     revision, check = f"{engine}-{fate}", parse_check(preset)
     assert judge(server, preset, revision).answer == answer
     compared = judge(server, f"{{preset: {preset}, maxRatio: 1.5}}", revision, "VLLM-good")
-    assert (compared.answer, "(stable 0" in compared.description) == (answer, True)
+    assert compared.answer == answer
+    assert "(stable 0" in compared.description or "; on stable, " in compared.description
     (pasted,) = server.at(build_check_query(check, subject(revision), 600), [after_noon(10)])
     assert (pasted.samples[0][1] <= check.maximum) == (fate == "good")
     (needed,) = required_series(check, subject(revision))

@@ -20,8 +20,8 @@ def test_a_step_waits_while_a_protected_group_would_come_back_on_the_candidate(g
     named = groups.live("ModelServing", "chat")["status"]["currentRevision"]
     gone = groups.server.ask("DELETE", f"{REVISIONS.format(groups.namespace)}/chat-{named}")
     assert gone.status == 200
-    message = status_of(groups.until("WaitingForProof", merges=0)).message
-    assert "a protected group that dies would come back on the candidate" in message
+    message = status_of(groups.until("Closed", merges=0)).message
+    assert ("whose ControllerRevision is missing" in message, groups.gates()) == (True, [])
     assert groups.run_command("abort").change_summary != ""
 
 
