@@ -88,6 +88,8 @@ SCENARIOS |= VERSION_SCENARIOS
 SCENARIOS |= {name: init_source(name) for name in INIT_REQUESTS}
 _FLOOR = b"  rollout: {components: [{name: Decode, partition: 2}]}\n"
 SCENARIOS["new-graph-floor"] = graph_source("new-graph", lambda *args: beta(*args) + _FLOOR)
+for _source in SCENARIOS.values():
+    _source.states.clear()  # they were built during the import, before a test could turn the derivation off
 ALL_SCENARIO_NAMES = (*BASE_SCENARIO_NAMES, *VERSION_SCENARIOS)
 
 
