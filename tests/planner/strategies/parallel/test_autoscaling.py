@@ -178,11 +178,9 @@ def test_no_gate_opens_until_the_count_is_known():
     assert stage.run(2).gate.counts == {WHOLE: 8}
 
 
-def test_max_surge_is_reported_as_not_binding_the_autoscaler():
-    assert (
-        "AUTOSCALER_SURGE"
-        in offered(policy=replace(AUTOSCALED, capacity=Capacity(max_surge=Amount(1)))).codes
-    )
+def test_max_surge_gets_no_warning_because_it_binds_the_autoscaler():
+    stage = offered(policy=replace(AUTOSCALED, capacity=Capacity(max_surge=Amount(1))))
+    assert (stage.state.autoscaling.mayCap, "AUTOSCALER_SURGE" in stage.codes) == (True, False)
 
 
 def test_max_surge_takes_no_replica_from_a_candidate_that_the_autoscaler_has_grown():
