@@ -27,7 +27,8 @@ def test_rendered_gate_starts_with_the_summary_and_hides_the_metadata(
     browser.goto(site.request().url)
     browser.screenshot(path=tmp_path / "gate.png", full_page=True)  # kept with --basetemp
     body = browser.locator(".render-content").first
-    assert body.locator("li strong").all_inner_texts()[:4] == ["On merge:", "Change:", "Pods:", "Checks:"]
+    labels = body.locator("li strong").all_inner_texts()
+    assert labels[:5] == ["On merge:", "Change:", "Pods:", "Result:", "Checks:"]
     assert ("- vllm:1\n+ vllm:2" in body.inner_text(), "Revisions" in body.inner_text()) == (True, False)
     body.locator("summary").click()
     assert ("vllm:1 → vllm:2" in body.inner_text(), "Rollout-" in body.inner_text()) == (True, False)

@@ -14,7 +14,9 @@ __all__ = ["hpa_controller", "start"]
 @pytest.mark.slow
 @follows("guides/autoscalers.md")
 def test_autoscaler_moves_to_the_new_revision(guide, start, server, tmp_path):
-    scenario = start({"policy.yaml": guide.block("RevisionRollout"), "autoscaler.yaml": None})
+    # Nothing answers for the stand-in's pods, and each step is merged.
+    policy = guide.block("RevisionRollout").replace("\n  steps:", "\n  checks: []\n  gate: Merge\n  steps:")
+    scenario = start({"policy.yaml": policy, "autoscaler.yaml": None})
     assert scenario.rest().offer().step().sizes == {OLD: 4, NEW: 1}
 
     kubeconfig = tmp_path / "reader"

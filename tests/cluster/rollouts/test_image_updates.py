@@ -7,16 +7,9 @@ from tests.cluster.conftest import stage_example
 from tests.reconcile.support.specs import policy, serving
 from tests.servers.kthena import KthenaPlayer
 
-CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/modelservings.workload.serving.volcano.sh"
-STRATEGY = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/rolloutStrategy/properties"
-
 
 @pytest.fixture
 def stage(server, tmp_path):
-    def patch_crd(**operation):
-        body = [{"path": f"{STRATEGY}/updateMethod", **operation}]
-        assert server.ask("PATCH", CRD, body, "application/json-patch+json").status == 200
-
     stage = stage_example(server, tmp_path, "14-in-place", kthena="v1.1")
     stage.players = [KthenaPlayer(server, stage.namespace, "chat", Kthena.V1_1)]
     manifest = serving(replicas=2, policy="steps", extra="  rolloutStrategy: {updateMethod: InPlace}\n")
@@ -26,9 +19,7 @@ def stage(server, tmp_path):
             "policy.yaml": policy(spec="{steps: [1, 100%], proof: Cluster}"),
         }
     )
-    patch_crd(op="add", value={"type": "string"})
-    yield stage
-    patch_crd(op="remove")
+    return stage
 
 
 def test_two_rollouts_end_and_a_bad_third_is_aborted_under_one_label(stage):

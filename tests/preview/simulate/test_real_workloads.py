@@ -25,7 +25,7 @@ from tests.preview.simulate.support.real_workloads import (
 )
 from tests.preview.simulate.support.state_explorer import fork
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.derived]
 
 WORKLOADS = read_workloads("ModelServing") | read_workloads("DynamoGraphDeployment")
 SAMPLE = (

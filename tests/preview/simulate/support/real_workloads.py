@@ -65,7 +65,8 @@ def build_source(workload, files, **policy_fields):
                 document["spec"] |= policy_fields
         attachments[path] = yaml.safe_dump_all(documents).encode()
     manifests = {BEFORE: json.dumps(workload).encode(), AFTER: _change(workload).encode()}
-    return SimulatedSource(manifests, dict.fromkeys(manifests, _FILE), attachments, Kthena.V1_0)
+    names = dict.fromkeys(manifests, _FILE)
+    return SimulatedSource(manifests, names, attachments, Kthena.V1_0, observes=True, has_metrics=True)
 
 
 def _change(workload):
