@@ -151,10 +151,11 @@ def upgrade_during_rollout(version, guide, team, tmp_path):
     assert len(team.merged) == 1
     assert address in (service["metadata"]["uid"] for service in team.list("/api/v1", "services"))
 
-    assert "sync: login" in guide.shell(f"{env_command(variables)} gitops-rollout doctor", 3)
-    team.push({})
-    # It replaces the sync tool's login, and then waits in vain: no kubelet runs the service's pod here.
-    assert "describe pods" in guide.shell("gitops-rollout install --yes --timeout 5s", 1)
-    assert (team.sync_and_call(), team.pods().keys()) == ({"2"}, both.keys() - stable.keys())
+    if version != "0.3.0":  # which had no `install` that could have given the sync tool the service's token
+        assert "sync: login" in guide.shell(f"{env_command(variables)} gitops-rollout doctor", 3)
+        team.push({})
+        # It replaces the sync tool's login, and then waits in vain: no kubelet runs the service's pod here.
+        assert "describe pods" in guide.shell("gitops-rollout install --yes --timeout 5s", 1)
+        assert (team.sync_and_call(), team.pods().keys()) == ({"2"}, both.keys() - stable.keys())
     with team.service(variables):
         guide.run()
